@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
 
@@ -147,7 +147,7 @@ func (c *Cluster) Home(client *oncemq.Client) *Node { return c.NodeOf(client) }
 func (c *Cluster) WaitReady(ctx context.Context) error {
 	return poll(ctx, func() (err error) {
 		for _, n := range c.network.active(c.Nodes) {
-			err = errors.Join(err, admin.Call(ctx, n.Admin, http.MethodGet, "/readyz", nil, nil))
+			err = errors.Join(err, adminapi.Call(ctx, n.Admin, http.MethodGet, "/readyz", nil, nil))
 		}
 		return err
 	})

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // askLimit leaves time for the other nodes if one does not answer.
@@ -24,7 +24,7 @@ func (n *Node) depth(ctx context.Context, queue string) (int, error) {
 	defer cancel()
 	var found struct{ Subscriptions []struct{ Depth int } }
 	query := url.Values{"where": {"topic=" + topic, "name=" + name}}
-	err := admin.Call(ctx, n.Admin, http.MethodGet, "/api/v1/subscriptions?"+query.Encode(), nil, &found)
+	err := adminapi.Call(ctx, n.Admin, http.MethodGet, "/api/v1/subscriptions?"+query.Encode(), nil, &found)
 	depth := 0
 	for _, s := range found.Subscriptions {
 		depth += s.Depth

@@ -5,109 +5,17 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
-
-// Access holds the roles, grants and limits of a user. A role has only grants.
-type Access struct {
-	Roles []string `json:"roles,omitempty"`
-	// Grants maps an address pattern to the names of permissions.
-	Grants map[string][]string `json:"grants,omitempty"`
-	Limits Limits              `json:"limits,omitzero"`
-}
-
-// Limits is the JSON form of command.Limits.
-type Limits struct {
-	Connections  uint32 `json:"connections,omitempty"`
-	Links        uint32 `json:"links,omitempty"`
-	MessageBytes uint32 `json:"message-bytes,omitempty" yaml:"message-bytes,omitempty"`
-	// Queues, StoredBytes and SendRate are the quotas: see command.Quotas.
-	Queues      uint32 `json:"queues,omitempty"`
-	StoredBytes uint64 `json:"stored-bytes,omitempty" yaml:"stored-bytes,omitempty"`
-	SendRate    uint32 `json:"send-rate,omitempty" yaml:"send-rate,omitempty"`
-}
-
-func showLimits(l command.Limits) Limits {
-	return Limits{
-		Connections: l.Connections, Links: l.Links, MessageBytes: l.MessageBytes, Queues: l.Queues,
-		StoredBytes: l.StoredBytes, SendRate: l.SendRate,
-	}
-}
-
-func (l Limits) parse() command.Limits {
-	return command.Limits{
-		Connections: l.Connections, Links: l.Links, MessageBytes: l.MessageBytes,
-		Quotas: command.Quotas{Queues: l.Queues, StoredBytes: l.StoredBytes, SendRate: l.SendRate},
-	}
-}
-
-// Role is an item in the list of roles.
-type Role struct {
-	Name    string `json:"name"`
-	Builtin bool   `json:"builtin"`
-	Access
-}
-
-// Granted is one grant that applies to a user: its permissions, its pattern, and the user or role that has it.
-type Granted struct {
-	Permissions []string `json:"permissions"`
-	Pattern     string   `json:"pattern"`
-	Of          string   `json:"of"`
-}
-
-// Token describes an API token. The secret, Token, is returned only when the token is created.
-type Token struct {
-	Name    string    `json:"name"`
-	Token   string    `json:"token,omitempty"`
-	Expires time.Time `json:"expires,omitzero"`
-}
-
-type lifetimeBody struct {
-	Lifetime string `json:"lifetime"`
-}
-
-// ShowAccess is the inverse of Access.Parse. The result shares a.Roles.
-func ShowAccess(a *command.Access) Access {
-	shown := Access{Roles: a.Roles, Grants: map[string][]string{}, Limits: showLimits(a.Limits)}
-	for _, g := range a.Grants {
-		shown.Grants[g.Pattern] = g.Perms.Names()
-	}
-	return shown
-}
-
-// Parse validates a and converts it to the sorted form that the state stores.
-func (a Access) Parse() (command.Access, error) {
-	x := command.Access{Roles: slices.Compact(slices.Sorted(slices.Values(a.Roles))), Limits: a.Limits.parse()}
-	for _, pattern := range slices.Sorted(maps.Keys(a.Grants)) {
-		g := command.Grant{Pattern: pattern}
-		for _, name := range a.Grants[pattern] {
-			at := slices.Index(command.AllPerms.Names(), name)
-			if at < 0 {
-				return x, fmt.Errorf("there is no permission %.60q; the permissions are %s", name, command.AllPerms)
-			}
-			g.Perms |= 1 << at
-		}
-		x.Grants = append(x.Grants, g)
-	}
-	if a.Limits.StoredBytes > math.MaxInt64 {
-		return x, fmt.Errorf("stored-bytes is %d; the highest value is %d", a.Limits.StoredBytes, int64(math.MaxInt64))
-	}
-	if no := state.CheckAccess(&x); no != nil {
-		return x, errors.New(no.Description)
-	}
-	return x, nil
-}
 
 // subjectOf returns the user or role in the request's path, and the error to report if it does not exist.
 func subjectOf(r *http.Request) (s command.Subject, notFound error) {
@@ -124,7 +32,7 @@ func (a *api) readAccess(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeTagged(w, r, ShowAccess(&x.Access))
+	return writeTagged(w, r, adminapi.ShowAccess(&x.Access))
 }
 
 // editAccess reads the access of the path's user or role, lets edit change it, and proposes the result. The
@@ -137,7 +45,7 @@ func (a *api) editAccess(r *http.Request, edit func(*command.AccessPut) (notFoun
 		if err != nil {
 			return false, err
 		}
-		if err := checkPreconditions(r, ShowAccess(&old.value.Access), old.exists); err != nil {
+		if err := checkPreconditions(r, adminapi.ShowAccess(&old.value.Access), old.exists); err != nil {
 			return false, err
 		}
 		put := &command.AccessPut{Subject: s, Revision: old.value.Revision, Access: old.value.Access}
@@ -174,7 +82,7 @@ func (a *api) checkNewAccess(r *http.Request, put *command.AccessPut, old option
 }
 
 func (a *api) putAccess(w http.ResponseWriter, r *http.Request) error {
-	var body *Access
+	var body *adminapi.Access
 	if err := bodyOf(r, &body); err != nil || body == nil {
 		return badRequest(errors.Join(err,
 			errors.New(`want a body such as {"roles": ["shop"], "grants": {"orders.#": ["send"]}, "limits": `+
@@ -194,15 +102,15 @@ func (a *api) putAccess(w http.ResponseWriter, r *http.Request) error {
 	}
 	s, _ := subjectOf(r)
 	a.Logger.Info("permissions changed", "event", "audit.granted", "user", callerOf(r).name, "of", s.String(),
-		"access", string(encode(ShowAccess(&want))))
-	return writeJSON(w, putStatus(existed), Done{Name: s.Name, Existed: existed})
+		"access", string(encode(adminapi.ShowAccess(&want))))
+	return writeJSON(w, putStatus(existed), adminapi.Done{Name: s.Name, Existed: existed})
 }
 
 func (a *api) deleteRole(w http.ResponseWriter, r *http.Request) error {
 	if _, err := a.editAccess(r, func(c *command.AccessPut) error { c.Delete = true; return nil }); err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, Done{Name: r.PathValue("name"), Existed: true})
+	return writeJSON(w, http.StatusOK, adminapi.Done{Name: r.PathValue("name"), Existed: true})
 }
 
 // rolesOf returns the grants of each of the named roles.
@@ -215,14 +123,14 @@ func rolesOf(v *state.View, names []string) (all []state.AccessInfo) {
 }
 
 func (a *api) listRoles(w http.ResponseWriter, r *http.Request) error {
-	return stateList[state.AccessInfo, Role]{
+	return stateList[state.AccessInfo, adminapi.Role]{
 		key: "roles",
 		page: func(v *state.View, p state.Page, now int64) ([]state.AccessInfo, int) {
 			names, total := v.RolesPage(p, now)
 			return rolesOf(v, names), total
 		},
-		show: func(x *state.AccessInfo) (Role, string) {
-			return Role{x.Subject.Name, x.Revision == 0, ShowAccess(&x.Access)}, toCluster
+		show: func(x *state.AccessInfo) (adminapi.Role, string) {
+			return adminapi.Role{Name: x.Subject.Name, Builtin: x.Revision == 0, Access: adminapi.ShowAccess(&x.Access)}, toCluster
 		},
 	}.write(a, w, r)
 }
@@ -238,13 +146,13 @@ func (a *api) listGrants(w http.ResponseWriter, r *http.Request) error {
 	}
 	address := r.FormValue("address")
 	topic, isHistory := command.CutHistory(address)
-	var all []Granted
+	var all []adminapi.Granted
 	for _, x := range subjects {
 		for _, g := range x.Grants {
 			alone := &command.Permit{Grants: []command.Grant{g}}
 			opensRecords := isHistory && alone.BrowsesHistoryOf(topic)
 			if address == "" || opensRecords || alone.Allows(g.Perms, address) {
-				all = append(all, Granted{g.Perms.Names(), g.Pattern, x.Subject.String()})
+				all = append(all, adminapi.Granted{Permissions: g.Perms.Names(), Pattern: g.Pattern, Of: x.Subject.String()})
 			}
 		}
 	}
@@ -257,7 +165,7 @@ func withoutToken(tokens []command.APIToken, name string) []command.APIToken {
 }
 
 func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) error {
-	var want lifetimeBody
+	var want adminapi.LifetimeBody
 	err := bodyOf(r, &want)
 	if err != nil {
 		return badRequest(errors.New(`want {"lifetime": "720h"}, or no body for a token that is valid until revoked`))
@@ -290,7 +198,7 @@ func (a *api) createAPIToken(w http.ResponseWriter, r *http.Request) error {
 	}); err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusCreated, Token{t.Name, text, apivalue.Time(expires)})
+	return writeJSON(w, http.StatusCreated, adminapi.Token{Name: t.Name, Token: text, Expires: apivalue.Time(expires)})
 }
 
 func (a *api) deleteAPIToken(w http.ResponseWriter, r *http.Request) error {
@@ -304,5 +212,5 @@ func (a *api) deleteAPIToken(w http.ResponseWriter, r *http.Request) error {
 	}); err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, Done{Name: name, Existed: true})
+	return writeJSON(w, http.StatusOK, adminapi.Done{Name: name, Existed: true})
 }

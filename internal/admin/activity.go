@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/admin/events"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -23,14 +24,6 @@ import (
 // Sessions, links and open transactions are not replicated: only the node that a client is connected to knows them. So
 // a list for the whole cluster asks every member.
 
-// Unreachable is a member whose part of a list is missing.
-type Unreachable struct {
-	Node uint64 `json:"node"`
-	Name string `json:"name"`
-	// Error is the reason why the member could not be asked.
-	Error string `json:"error"`
-}
-
 // activityTimeout limits the wait for one member, so that the request can still be answered if a member is
 // silent.
 const activityTimeout = 3 * time.Second
@@ -40,36 +33,28 @@ const connectionsList = "connections"
 
 // activity is one node's lists. Only the one that was asked for is filled in.
 type activity struct {
-	Sessions     []Session         `json:"sessions,omitempty"`
-	Links        []Link            `json:"links,omitempty"`
-	Transactions []OpenTransaction `json:"transactions,omitempty"`
-	Events       []NodeEvent       `json:"events,omitempty"`
+	Sessions     []adminapi.Session         `json:"sessions,omitempty"`
+	Links        []adminapi.Link            `json:"links,omitempty"`
+	Transactions []adminapi.OpenTransaction `json:"transactions,omitempty"`
+	Events       []adminapi.NodeEvent       `json:"events,omitempty"`
 	// Connections has the sockets by the ID of their connection.
 	Connections map[string]peerSocket `json:"connections,omitempty"`
-	Resources   []Resources           `json:"resources,omitempty"`
+	Resources   []adminapi.Resources  `json:"resources,omitempty"`
 	Refusals    []refused.Series      `json:"refusals,omitempty"`
 	Blocked     []refused.Blocked     `json:"blocked,omitempty"`
 }
 
 // peerSocket is a Socket as one node describes it to another.
 type peerSocket struct {
-	Socket
+	adminapi.Socket
 	Password auth.PasswordID `json:"password,omitempty"`
 }
 
 // EventsList is the name under which one node asks another for its events.
 const EventsList = "events"
 
-// NodeEvent is an event, and the node that logged it.
-type NodeEvent struct {
-	Node uint64 `json:"node"`
-	// NodeName is set in the list of the whole cluster.
-	NodeName string `json:"node_name,omitempty"`
-	events.Event
-}
-
 func showEvents(node uint64, all []events.Event) activity {
-	return activity{Events: showAll(all, func(e *events.Event) NodeEvent { return NodeEvent{Node: node, Event: *e} })}
+	return activity{Events: showAll(all, func(e *events.Event) adminapi.NodeEvent { return adminapi.NodeEvent{Node: node, Event: *e} })}
 }
 
 // EncodeEvents returns a node's response to another node's [Config.PeerActivity] for [EventsList].
@@ -77,32 +62,32 @@ func EncodeEvents(node uint64, all []events.Event) []byte { return encode(showEv
 
 // showActivity converts the list with the given key: connections, sessions, links or transactions.
 func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
-	owner := func(o gateway.Owner) Owner {
-		return Owner{showID(o.Conn), o.Principal, o.ContainerID, o.Channel, node}
+	owner := func(o gateway.Owner) adminapi.Owner {
+		return adminapi.Owner{Connection: showID(o.Conn), User: o.Principal, Client: o.ContainerID, Session: o.Channel, Node: node}
 	}
 	switch key {
 	case connectionsList:
 		x.Connections = map[string]peerSocket{}
 		for _, c := range all.Connections {
-			x.Connections[showID(c.Conn)] = peerSocket{Socket{
+			x.Connections[showID(c.Conn)] = peerSocket{adminapi.Socket{
 				Address: c.Address, Since: apivalue.Time(c.Since.UnixMilli()), BytesIn: c.BytesIn, BytesOut: c.BytesOut,
 				TLS: c.TLS, Certificate: c.Certificate, Login: c.Login, Name: c.Name,
 			}, auth.PasswordID(c.Password)}
 		}
 	case "sessions":
-		x.Sessions = showAll(all.Sessions, func(s *gateway.SessionInfo) Session {
-			return Session{owner(s.Owner), s.Links, s.Transactions, s.Resumes}
+		x.Sessions = showAll(all.Sessions, func(s *gateway.SessionInfo) adminapi.Session {
+			return adminapi.Session{Owner: owner(s.Owner), Links: s.Links, Transactions: s.Transactions, Resumes: s.Resumes}
 		})
 	case "links":
-		x.Links = showAll(all.Links, func(l *gateway.LinkInfo) Link {
-			return Link{
+		x.Links = showAll(all.Links, func(l *gateway.LinkInfo) adminapi.Link {
+			return adminapi.Link{
 				Owner: owner(l.Owner), Name: l.Name, Role: l.Role, Address: l.Address, Credit: l.Credit,
 				Unsettled: l.Unsettled, Blocked: l.Blocked,
 			}
 		})
 	case "transactions":
-		x.Transactions = showAll(all.Transactions, func(t *gateway.TxInfo) OpenTransaction {
-			open := OpenTransaction{
+		x.Transactions = showAll(all.Transactions, func(t *gateway.TxInfo) adminapi.OpenTransaction {
+			open := adminapi.OpenTransaction{
 				Owner: owner(t.Owner), Reason: t.Reason, Age: int(t.Age.Seconds()), Idle: int(t.Idle.Seconds()),
 				Sends: t.Sends, Holds: t.Holds,
 			}
@@ -128,7 +113,7 @@ func (x *activity) write(w http.ResponseWriter, r *http.Request, key string, mor
 	case "links":
 		return writePageWith(w, r, key, "address", x.Links, more)
 	case EventsList:
-		slices.SortFunc(x.Events, func(a, b NodeEvent) int {
+		slices.SortFunc(x.Events, func(a, b adminapi.NodeEvent) int {
 			return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Number, a.Number))
 		})
 		return writePageWith(w, r, key, "", x.Events, more)
@@ -146,10 +131,10 @@ func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activi
 		switch key {
 		case EventsList:
 			return showEvents(node, a.Process.Events()), nil
-		case ResourcesList:
-			return activity{Resources: []Resources{a.Resources()}}, nil
+		case adminapi.ResourcesList:
+			return activity{Resources: []adminapi.Resources{a.Resources()}}, nil
 		case InspectionList:
-			return activity{Resources: []Resources{a.Inspect(ctx)}}, nil
+			return activity{Resources: []adminapi.Resources{a.Inspect(ctx)}}, nil
 		}
 		all, err := a.Activity(ctx)
 		return showActivity(node, all, key), err
@@ -158,7 +143,7 @@ func (a *api) activityOf(ctx context.Context, node uint64, key string) (x activi
 	if err == nil {
 		err = json.Unmarshal(text, &x)
 	}
-	if err == nil && (key == ResourcesList || key == InspectionList) && len(x.Resources) == 0 {
+	if err == nil && (key == adminapi.ResourcesList || key == InspectionList) && len(x.Resources) == 0 {
 		err = errors.New("it runs an older version, which does not report its memory and disk to other nodes")
 	}
 	return x, err
@@ -178,7 +163,7 @@ func (a *api) listActivity(w http.ResponseWriter, r *http.Request) error {
 // quorum, because it is most wanted when nodes are down.
 func (a *api) askMembers(
 	ctx context.Context, key string, wanted func(*state.MemberInfo) bool,
-) (answers []activity, missing []Unreachable, err error) {
+) (answers []activity, missing []adminapi.Unreachable, err error) {
 	members, err := Ask(ctx, a.Node.ReadStale, (*state.View).Members)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w; retry, here or on another node", err)
@@ -196,10 +181,10 @@ func (a *api) askMembers(
 		})
 	}
 	requests.Wait()
-	missing = []Unreachable{}
+	missing = []adminapi.Unreachable{}
 	for i, x := range parts {
 		if errs[i] != nil {
-			missing = append(missing, Unreachable{uint64(members[i].ID), members[i].Name, errs[i].Error()})
+			missing = append(missing, adminapi.Unreachable{Node: uint64(members[i].ID), Name: members[i].Name, Error: errs[i].Error()})
 			continue
 		}
 		for j := range x.Events {
@@ -224,6 +209,6 @@ func (a *api) listClusterActivity(w http.ResponseWriter, r *http.Request) error 
 		all.Sessions, all.Links = append(all.Sessions, x.Sessions...), append(all.Links, x.Links...)
 		all.Transactions, all.Events = append(all.Transactions, x.Transactions...), append(all.Events, x.Events...)
 	}
-	slices.SortStableFunc(all.Transactions, func(x, y OpenTransaction) int { return cmp.Compare(y.Age, x.Age) })
+	slices.SortStableFunc(all.Transactions, func(x, y adminapi.OpenTransaction) int { return cmp.Compare(y.Age, x.Age) })
 	return all.write(w, r, key, object{"unreachable": missing})
 }

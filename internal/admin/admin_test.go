@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -22,7 +23,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // fakeNode is a Node whose responses the test sets.
 type fakeNode struct {
-	status  Status
+	status  adminapi.Status
 	live    error
 	ready   error
 	service error
@@ -33,8 +34,8 @@ type fakeNode struct {
 	hang    bool
 }
 
-func (n *fakeNode) Status() Status { return n.status }
-func (n *fakeNode) Live() error    { return n.live }
+func (n *fakeNode) Status() adminapi.Status { return n.status }
+func (n *fakeNode) Live() error             { return n.live }
 func (n *fakeNode) Ready() map[string]error {
 	checks := map[string]error{"replica": n.ready}
 	if n.service != nil {
@@ -105,13 +106,13 @@ func do(t *testing.T, n *fakeNode, method, path string, set func(*http.Request))
 }
 
 func TestStatusHasExactlyTheDocumentedFields(t *testing.T) {
-	n := &fakeNode{status: Status{
+	n := &fakeNode{status: adminapi.Status{
 		Node: 1, Leader: 2, Role: "follower", Term: 3, AppliedIndex: 9, PID: 4, Version: "v1", Safety: "on", LagMillis: 7,
-		Capacity: Room{
+		Capacity: adminapi.Room{
 			Cluster: "low", Disks: "ok", Memory: "low", MemoryUsed: 8, MemoryBudget: 10, Disk: "full",
 			DiskFree: 1, DiskTotal: 2, DiskReserve: 3, DiskReserveHeld: true, Waiting: true,
 		},
-		Alarms: []string{"a"}, Scrub: Scrub{Passes: 11, Bytes: 12, Corruption: "d"},
+		Alarms: []string{"a"}, Scrub: adminapi.Scrub{Passes: 11, Bytes: 12, Corruption: "d"},
 	}}
 	code, body := do(t, n, "GET", "/api/v1/status", nil)
 	got, _ := json.Marshal(body)
@@ -155,11 +156,11 @@ func TestRoutesReturnTheRightStatusAndProposeTheRightCommand(t *testing.T) {
 		{name: "excluded", method: "GET", path: "/readyz?exclude=replica", node: fakeNode{ready: errors.New("no leader")}, code: 200},
 		{name: "no leader", method: "GET", path: "/readyz/leader", code: 503, detail: "isn't the leader"},
 		{
-			name: "starting", method: "GET", path: "/startupz", node: fakeNode{status: Status{Role: "starting"}}, code: 503,
+			name: "starting", method: "GET", path: "/startupz", node: fakeNode{status: adminapi.Status{Role: "starting"}}, code: 503,
 			detail: "starting",
 		},
 		{
-			name: "a name of dots", method: "PUT", path: Path("queues", ".."), code: 201,
+			name: "a name of dots", method: "PUT", path: adminapi.Path("queues", ".."), code: 201,
 			proposes: &command.QueueCreate{Name: ".."},
 		},
 		{

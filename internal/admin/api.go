@@ -12,9 +12,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"unicode"
-	"unicode/utf8"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -76,7 +75,7 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 	}
 	r, err := a.admit(w, withStale(r), op.need)
 	if err != nil {
-		writeError(w, StatusOf(err), err)
+		writeError(w, adminapi.StatusOf(err), err)
 		return
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
@@ -92,7 +91,7 @@ func (a *api) serve(w http.ResponseWriter, r *http.Request, op *operation) {
 		}()
 	}
 	if err := a.runWithinLimits(w, r, op); err != nil {
-		writeError(w, cmp.Or(StatusOf(err), http.StatusServiceUnavailable), err)
+		writeError(w, cmp.Or(adminapi.StatusOf(err), http.StatusServiceUnavailable), err)
 	}
 }
 
@@ -235,24 +234,4 @@ func refusalStatus(r *command.Refusal) int {
 		return http.StatusInternalServerError
 	}
 	return http.StatusBadRequest
-}
-
-// CheckName validates the name of a new queue, so that an invalid name is refused before it reaches the log.
-func CheckName(name string) error {
-	why := ""
-	switch {
-	case name == "" || len(name) > command.NameLimit(name):
-		why = fmt.Sprintf("it has %d bytes", len(name))
-	case !utf8.ValidString(name):
-		why = "it isn't UTF-8"
-	case strings.HasPrefix(name, "$"):
-		why = "names that begin with $ are reserved for the broker"
-	case strings.ContainsFunc(name, unicode.IsControl):
-		why = "it has control characters"
-	default:
-		return nil
-	}
-	return fmt.Errorf(
-		"queue name %.60q: %s; allowed: 1 to %d bytes of UTF-8 without control characters, not beginning with $",
-		name, why, command.MaxName)
 }

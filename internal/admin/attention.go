@@ -5,13 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
-
-// AttentionList is the name of the list of what needs attention.
-const AttentionList = "attention"
 
 // listAttention responds with the problems and refusals that the caller may view, and then this node's alarms.
 func listAttention(a *api, w http.ResponseWriter, r *http.Request) error {
@@ -39,7 +37,7 @@ func listAttention(a *api, w http.ResponseWriter, r *http.Request) error {
 			all = append(all, attention.Concern{Reason: attention.ReasonAlarm, Text: alarm, Cures: []attention.Cure{}})
 		}
 	}
-	return writePage(w, r, AttentionList, "", all)
+	return writePage(w, r, adminapi.AttentionList, "", all)
 }
 
 // listProblems responds with what stops the senders or the messages of one address.
@@ -69,12 +67,6 @@ func listProblems(a *api, w http.ResponseWriter, r *http.Request) error {
 	return writePageWith(w, r, "problems", "", concerns, object{"reasons": reasons})
 }
 
-// ProblemReasons is the part of the list of an address's problems that is not paged.
-type ProblemReasons struct {
-	// Reasons has the sentences that "why" prints about the address itself.
-	Reasons []string `json:"reasons"`
-}
-
 func (c caller) visibleProblems(all []state.Problem, stallTime time.Duration) []state.Problem {
 	return c.visible(attention.Select(all, stallTime))
 }
@@ -95,7 +87,7 @@ func (a *api) describeProblems(r *http.Request, all []state.Problem) []attention
 	}
 	sockets := a.socketsAt(r.Context(), nodes)
 	return showAll(all, func(p *state.Problem) attention.Concern {
-		var s Socket
+		var s adminapi.Socket
 		if p.Consumer != nil {
 			s = sockets[showID(p.Consumer.Conn.Conn)].Socket
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/refused"
@@ -85,7 +86,7 @@ func TestAttentionHidesAQuotaFromWhoMayNotViewTheCluster(t *testing.T) {
 // calmNode has no alarms.
 type calmNode struct{ brokerNode }
 
-func (calmNode) Status() Status { return Status{} }
+func (calmNode) Status() adminapi.Status { return adminapi.Status{} }
 
 func TestRefusalsAndBlockedRowsShowOnlyWhatTheCallerMayView(t *testing.T) {
 	var tracker refused.Tracker

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -27,12 +28,8 @@ type Backup interface {
 	Close() error
 }
 
-const (
-	// backupTimeout limits the time to take a snapshot, which needs a read barrier and a flush.
-	backupTimeout = 2 * time.Minute
-	// streamWriteTimeout is how long the client of a streamed response may read nothing.
-	streamWriteTimeout = time.Minute
-)
+// streamWriteTimeout is how long the client of a streamed response may read nothing.
+const streamWriteTimeout = time.Minute
 
 func (a *api) backup(w http.ResponseWriter, r *http.Request) error {
 	rate, err := strconv.ParseInt(r.FormValue("rate"), 10, 64)
@@ -47,7 +44,7 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) error {
 			"a backup of this node is already running; wait for it, or use another node"))
 	}
 	defer a.backupMu.Unlock()
-	ctx, cancel := context.WithTimeout(r.Context(), backupTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), adminapi.BackupTimeout)
 	defer cancel()
 	snapshot, err := a.Backups.Backup(ctx, r.FormValue("stale") == "true")
 	if err != nil {
@@ -64,16 +61,9 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// GoodBackup identifies a backup that is stored and verified, with the values that "oncemq backup verify" prints.
-type GoodBackup struct {
-	Cluster  string    `json:"cluster"`
-	Timeline uint16    `json:"timeline"`
-	Created  time.Time `json:"created"`
-}
-
 // recordBackup takes the client's word, because a node cannot know what became of the stream that it sent.
 func (a *api) recordBackup(w http.ResponseWriter, r *http.Request) error {
-	var good GoodBackup
+	var good adminapi.GoodBackup
 	err := bodyOf(r, &good)
 	c := &command.BackupRecord{Timeline: uint64(good.Timeline), Created: good.Created.UnixMilli()}
 	id, badID := hex.DecodeString(good.Cluster)
@@ -102,20 +92,4 @@ func (p *deadlineWriter) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return p.w.Write(b)
-}
-
-// OpenBackup asks the node for a backup and returns its stream, which the caller must close.
-func (c Client) OpenBackup(ctx context.Context, rate int64, stale bool) (io.ReadCloser, error) {
-	if c.Timeout != 0 {
-		c.Timeout += backupTimeout
-	}
-	if c.Timeout != 0 && rate > 0 {
-		const largestWrite = 4 << 20 // the node pauses after each write to keep to the rate
-		c.Timeout += time.Duration(largestWrite/rate) * time.Second
-	}
-	resp, err := c.Open(ctx, http.MethodGet, fmt.Sprintf("/api/v1/backup?rate=%d&stale=%t", rate, stale), nil)
-	if err != nil {
-		return nil, err
-	}
-	return resp.Body, nil
 }

@@ -7,83 +7,38 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
-// Bridge is an item of GET /api/v1/bridges.
-type Bridge struct {
-	Name string `json:"name"`
-	BridgeSpec
-	// Password reports whether the bridge has a password in the cluster's data. It is never shown.
-	Password bool `json:"password"`
-	// State is connecting, running, blocked, pausing, paused, done, halted or removing. Why explains it.
-	State string `json:"state"`
-	Why   string `json:"why"`
-	// RemoteEnd is the name under which the other broker has a record or a subscription of the bridge, if it has one.
-	RemoteEnd string `json:"remote_end,omitempty"`
-	// Node is the node that runs the bridge, or that ran it last.
-	Node uint64 `json:"node"`
-	// Error is the latest error, which may be over.
-	Error   string    `json:"error,omitempty"`
-	ErrorAt time.Time `json:"error_at,omitzero"`
-	// Moved counts the messages that have crossed since the bridge was created or reset.
-	Moved uint64 `json:"moved"`
-	// Waiting counts the messages at the source, and Oldest is the age of the oldest. Both are absent if the source is
-	// on another broker.
-	Waiting *uint64 `json:"waiting,omitempty"`
-	Oldest  *uint64 `json:"oldest_s,omitempty"`
-}
-
-// NewBridge is the body of PUT /api/v1/bridges/NAME.
-type NewBridge struct {
-	BridgeSpec
-	// Password is that of User. If it is absent, a bridge keeps its password unless the user changes.
-	// It is stored in clear, so it needs the parameter store-in-clear. Secret does not.
-	Password string `json:"password,omitempty"`
-}
-
-// BridgeEnd is an item of GET /api/v1/bridge-ends: a source or target that another cluster's bridge has here.
-type BridgeEnd struct {
-	// Name is the bridge's name, "@" and the start of its cluster's ID.
-	Name string `json:"name"`
-	User string `json:"user"`
-	// Side is source or target.
-	Side      string `json:"side"`
-	Connected bool   `json:"connected"`
-	Moved     uint64 `json:"moved"`
-	// Held counts the messages that are in flight. Only the bridge can tell which of them have crossed.
-	Held uint64 `json:"held"`
-}
-
 func bridgeOperations() []operation {
 	return []operation{
 		op("listBridges", "GET /api/v1/bridges", "List bridges",
-			viewer, (*api).listBridges, nil, listOf{"bridges", Bridge{}}, ""),
+			viewer, (*api).listBridges, nil, listOf{"bridges", adminapi.Bridge{}}, ""),
 		op("getBridge", "GET /api/v1/bridges/{name}", "Read a bridge",
-			viewer, (*api).readBridge, nil, Bridge{}, ""),
+			viewer, (*api).readBridge, nil, adminapi.Bridge{}, ""),
 		op("putBridge", "PUT /api/v1/bridges/{name}",
 			"Create a bridge or change how it connects; with If-None-Match: *, only create it",
-			manager, (*api).putBridge, NewBridge{}, Done{}, "removing store-in-clear"),
+			manager, (*api).putBridge, adminapi.NewBridge{}, adminapi.Done{}, "removing store-in-clear"),
 		op("deleteBridge", "DELETE /api/v1/bridges/{name}", "Remove a bridge once its ends agree on the messages in flight",
-			manager, changeBridge(command.BridgeRemove), nil, Done{}, "force"),
+			manager, changeBridge(command.BridgeRemove), nil, adminapi.Done{}, "force"),
 		op("pauseBridge", "PUT /api/v1/bridges/{name}/pause", "Pause a bridge",
-			manager, changeBridge(command.BridgePause), nil, Done{}, ""),
+			manager, changeBridge(command.BridgePause), nil, adminapi.Done{}, ""),
 		op("resumeBridge", "DELETE /api/v1/bridges/{name}/pause", "Resume a bridge that is paused or done",
-			manager, changeBridge(command.BridgeResume), nil, Done{}, ""),
+			manager, changeBridge(command.BridgeResume), nil, adminapi.Done{}, ""),
 		op("resetBridge", "POST /api/v1/bridges/{name}/reset",
 			"Let a halted bridge go on; messages may be missing or cross again",
-			manager, changeBridge(command.BridgeReset), nil, Done{}, ""),
+			manager, changeBridge(command.BridgeReset), nil, adminapi.Done{}, ""),
 		op("listBridgeEnds", "GET /api/v1/bridge-ends",
 			"List the sources and targets that other clusters' bridges have here",
-			viewer, (*api).listBridgeEnds, nil, listOf{"bridge-ends", BridgeEnd{}}, ""),
+			viewer, (*api).listBridgeEnds, nil, listOf{"bridge-ends", adminapi.BridgeEnd{}}, ""),
 		op("releaseBridgeEnd", "DELETE /api/v1/bridge-ends/{name}",
 			"Forget another cluster's bridge: return the messages that it holds, and delete its subscription",
-			manager, changeBridge(command.BridgeRelease), nil, Done{}, ""),
+			manager, changeBridge(command.BridgeRelease), nil, adminapi.Done{}, ""),
 	}
 }
 
@@ -103,9 +58,9 @@ var explainBridge = map[command.BridgeState]string{
 		`"oncemq bridge reset %s".`,
 }
 
-func describeBridge(x *state.BridgeInfo) Bridge {
-	b := Bridge{
-		Name: x.Name, BridgeSpec: ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
+func describeBridge(x *state.BridgeInfo) adminapi.Bridge {
+	b := adminapi.Bridge{
+		Name: x.Name, BridgeSpec: adminapi.ShowBridge(&x.Bridge), Password: x.Password != "", State: x.State.String(),
 		Why: strings.ReplaceAll(explainBridge[x.State], "%s", x.Name), Node: uint64(x.Node), Error: x.Error,
 		ErrorAt: apivalue.Time(x.ErrorAt), Moved: x.Moved,
 	}
@@ -122,31 +77,25 @@ func describeBridge(x *state.BridgeInfo) Bridge {
 }
 
 func (a *api) listBridges(w http.ResponseWriter, r *http.Request) error {
-	return stateList[state.BridgeInfo, Bridge]{
+	return stateList[state.BridgeInfo, adminapi.Bridge]{
 		key: "bridges", page: (*state.View).BridgesPage,
-		show: func(x *state.BridgeInfo) (Bridge, string) { return describeBridge(x), toCluster },
+		show: func(x *state.BridgeInfo) (adminapi.Bridge, string) { return describeBridge(x), toCluster },
 	}.write(a, w, r)
 }
 
 func (a *api) readBridge(w http.ResponseWriter, r *http.Request) error {
 	name := r.PathValue("name")
 	notFound := fmt.Errorf("there is no bridge %.300q; see oncemq bridge ls", name)
-	return writeFound(a, w, r, notFound, func(v *state.View) (Bridge, bool) {
+	return writeFound(a, w, r, notFound, func(v *state.View) (adminapi.Bridge, bool) {
 		if x, ok := v.Bridge(name, a.now().UnixMilli()); ok {
 			return describeBridge(&x), true
 		}
-		return Bridge{}, false
+		return adminapi.Bridge{}, false
 	})
 }
 
-// StoredPasswordWarning returns the warning for a bridge whose password is in the replicated state.
-func StoredPasswordWarning(bridge string) string {
-	return fmt.Sprintf("the password of bridge %s lies in clear in the nodes' data and backups: put a new one in the "+
-		`directory of the setting bridge-secrets, and run "oncemq bridge set %[1]s --secret NAME"`, bridge)
-}
-
 // checkBridgePassword returns an error if want has a password that must not be stored.
-func (a *api) checkBridgePassword(r *http.Request, want *NewBridge) error {
+func (a *api) checkBridgePassword(r *http.Request, want *adminapi.NewBridge) error {
 	switch {
 	case want.Password == "":
 		return nil
@@ -166,7 +115,7 @@ func (a *api) checkBridgePassword(r *http.Request, want *NewBridge) error {
 }
 
 func (a *api) putBridge(w http.ResponseWriter, r *http.Request) error {
-	var want NewBridge
+	var want adminapi.NewBridge
 	err := bodyOf(r, &want)
 	put, invalid := want.Parse(r.PathValue("name"))
 	err = cmp.Or(err, invalid, a.checkBridgePassword(r, &want))
@@ -190,7 +139,7 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(e, err, adviseCheck); err != nil {
 		return err
 	}
-	return writeJSON(w, putStatus(e.Existed), Done{Name: put.Bridge.Name, Existed: e.Existed})
+	return writeJSON(w, putStatus(e.Existed), adminapi.Done{Name: put.Bridge.Name, Existed: e.Existed})
 }
 
 // checkBridgeEdit returns why put must not change the existing bridge of its name, or nil.
@@ -216,7 +165,7 @@ func changeBridge(action command.BridgeAction) handler {
 		if _, err := a.change(r, c); err != nil {
 			return err
 		}
-		return writeJSON(w, http.StatusOK, Done{Name: c.Name, Existed: true})
+		return writeJSON(w, http.StatusOK, adminapi.Done{Name: c.Name, Existed: true})
 	}
 }
 
@@ -225,14 +174,14 @@ func (a *api) listBridgeEnds(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	var all []BridgeEnd
+	var all []adminapi.BridgeEnd
 	for _, k := range claims {
 		side := map[bool]string{true: "source", false: "target"}[k.Source]
-		all = append(all, BridgeEnd{
+		all = append(all, adminapi.BridgeEnd{
 			Name: k.Name, User: k.Principal, Side: side, Connected: k.Connected, Moved: k.Moved, Held: k.Held,
 		})
 	}
-	slices.SortFunc(all, func(x, y BridgeEnd) int {
+	slices.SortFunc(all, func(x, y adminapi.BridgeEnd) int {
 		return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.User, y.User), cmp.Compare(x.Side, y.Side))
 	})
 	return writePage(w, r, "bridge-ends", "", all)

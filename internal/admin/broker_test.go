@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/broker/state/statetest"
@@ -107,7 +108,7 @@ func (b *broker) request(method, path string, body any) (status int, answer stri
 	w := httptest.NewRecorder()
 	b.api.ServeHTTP(w, r)
 	for line := range bytes.Lines(w.Body.Bytes()) {
-		var m Message
+		var m adminapi.Message
 		if json.Unmarshal(line, &m) == nil {
 			b.seen = append(b.seen, m.Encoded...)
 		}

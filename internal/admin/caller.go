@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -37,23 +38,13 @@ func callerOf(r *http.Request) caller {
 	return c
 }
 
-const (
-	// TokenFile is the file in a data directory that holds the node's own token. Anyone who can read it can
-	// also read all of the node's data.
-	TokenFile = "admin.token"
-	// tokenPrefix starts every token, so that secret scanners can recognize one.
-	tokenPrefix = "omq_"
-	// operator is the audit log's name for a caller that uses the node's own token.
-	operator = "(operator)"
-)
+// operator is the audit log's name for a caller that uses the node's own token.
+const operator = "(operator)"
 
 // NewToken returns a token with 128 random bits for a user, or for the node itself if user is empty.
 func NewToken(user string) string {
-	return tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(user)) + "." + rand.Text()
+	return adminapi.TokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(user)) + "." + rand.Text()
 }
-
-// IsNodeToken reports whether token is a node's own, which no other node accepts.
-func IsNodeToken(token auth.Password) bool { return strings.HasPrefix(string(token), tokenPrefix+".") }
 
 // identify returns the user that a token belongs to. Without a token, it returns the user that one of a client
 // certificate's names refers to.
@@ -65,7 +56,7 @@ func identify(v *state.View, token string, names []string, now time.Time) caller
 		})
 		return caller{name: u.Name, permit: v.Permit(u.Name)}
 	}
-	encoded, _, _ := strings.Cut(strings.TrimPrefix(token, tokenPrefix), ".")
+	encoded, _, _ := strings.Cut(strings.TrimPrefix(token, adminapi.TokenPrefix), ".")
 	name, _ := base64.RawURLEncoding.DecodeString(encoded) // an invalid name fails the hash check below
 	access, _ := v.Access(command.Subject{Name: string(name)})
 	sum := sha256.Sum256([]byte(token))
@@ -82,7 +73,7 @@ func (a *api) authenticate(r *http.Request, n need) (caller, error) {
 	var c credentials
 	_, c.token, _ = strings.Cut(r.Header.Get("Authorization"), " ")
 	if user, password, basic := r.BasicAuth(); basic || auth.Password(c.token).IsToken() {
-		login := Login{User: strings.ReplaceAll(user, escapedColon, ":"), Password: password}
+		login := adminapi.Login{User: strings.ReplaceAll(user, adminapi.EscapedColon, ":"), Password: password}
 		if !basic {
 			login.Token = c.token
 		}
@@ -113,7 +104,7 @@ func (a *api) resolve(r *http.Request, c credentials, n need) (caller, error) {
 	case c.user != "":
 	case r.TLS == nil && c.token != "" && subtle.ConstantTimeCompare([]byte(c.token), []byte(a.Token)) == 1:
 		return caller{name: operator, permit: all}, nil
-	case a.Dev && (c.token == "" || IsNodeToken(auth.Password(c.token))):
+	case a.Dev && (c.token == "" || adminapi.IsNodeToken(auth.Password(c.token))):
 		// The command line may have found another node's token.
 		return caller{name: command.Anonymous, permit: all}, nil
 	case c.token == "" && len(c.names) == 0:
@@ -159,7 +150,7 @@ func (n need) metBy(c caller, r *http.Request) bool {
 }
 
 var errUnauthenticated = errors.New("the request has no valid token, password or client certificate: " +
-	"on the node's machine, use " + TokenFile + " from its data directory, " +
+	"on the node's machine, use " + adminapi.TokenFile + " from its data directory, " +
 	"or create an API token with oncemq token add")
 
 // admit authenticates and authorizes a request, and returns it with the caller in its context.
@@ -177,7 +168,7 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, n need) (*http.Reque
 			fmt.Errorf("%w; an operator can see why with oncemq user test", err))
 	case err != nil:
 		return nil, unavailable(fmt.Errorf(
-			"cannot verify your credentials now: %w; use another node, or this node's %s", err, TokenFile))
+			"cannot verify your credentials now: %w; use another node, or this node's %s", err, adminapi.TokenFile))
 	case c.name == "":
 		a.Logger.Warn("admin API request failed authentication", "event", "audit.refused", "peer", r.RemoteAddr, "path",
 			r.Pattern)

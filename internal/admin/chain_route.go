@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -34,7 +35,7 @@ var browseEach = need{command.PermBrowse, toEach}
 func chainQueryOf(r *http.Request, now time.Time) (trace.Query, error) {
 	who, query := callerOf(r), r.URL.Query()
 	q := trace.Query{In: regexp.MustCompile(""), Reader: state.Reader{User: who.name, Permit: who.permit}}
-	steps := uint64(DefaultChainSteps)
+	steps := uint64(adminapi.DefaultChainSteps)
 	err := cmp.Or(parameter(query, "message-id", trace.ParseID, &q.ID), parameter(query, "in", regexp.Compile, &q.In),
 		parameter(query, "max-steps", input.Number, &steps), parameter(query, "text", trace.ParseText, &q.Text))
 	switch {
@@ -44,8 +45,8 @@ func chainQueryOf(r *http.Request, now time.Time) (trace.Query, error) {
 		return q, errors.New("the parameter message-id is required, or else text")
 	case q.ID != nil && q.Text != nil:
 		return q, errors.New("give either message-id or text")
-	case steps < 1 || steps > MaxChainSteps:
-		return q, fmt.Errorf("max-steps must be 1 to %d", MaxChainSteps)
+	case steps < 1 || steps > adminapi.MaxChainSteps:
+		return q, fmt.Errorf("max-steps must be 1 to %d", adminapi.MaxChainSteps)
 	}
 	q.MaxSteps = int(steps)
 	if q.Text != nil {
@@ -80,7 +81,7 @@ func traceChain(a *api, w http.ResponseWriter, r *http.Request) error {
 	if _, err := read(a, r.WithContext(ctx), func(*state.View) bool { return true }); err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", linesType)
+	w.Header().Set("Content-Type", adminapi.LinesType)
 	s := &chainSearch{
 		api: a, request: r, out: &deadlineWriter{w: w, control: http.NewResponseController(w)}, admitted: time.Now(),
 	}
@@ -89,8 +90,8 @@ func traceChain(a *api, w http.ResponseWriter, r *http.Request) error {
 		s.line.Chain, err = s.run(q)
 	}
 	if err != nil {
-		status := cmp.Or(StatusOf(err), http.StatusServiceUnavailable)
-		s.line.Error = &Problem{http.StatusText(status), status, err.Error()}
+		status := cmp.Or(adminapi.StatusOf(err), http.StatusServiceUnavailable)
+		s.line.Error = &adminapi.Problem{Title: http.StatusText(status), Status: status, Detail: err.Error()}
 	}
 	_ = json.NewEncoder(s.out).Encode(&s.line) // an error means that the client has gone
 	return nil
@@ -101,7 +102,7 @@ type chainSearch struct {
 	api     *api
 	request *http.Request
 	out     *deadlineWriter
-	line    ChainLine
+	line    adminapi.ChainLine
 	// These are the times of the last check of the credentials, the last line of progress and the last rest.
 	admitted, reported, rested time.Time
 }
@@ -123,19 +124,19 @@ func (s *chainSearch) run(q trace.Query) (*trace.Chain, error) {
 }
 
 // Summarize implements [trace.Presenter].
-func (s *chainSearch) Summarize(x *trace.Step) (summary MessageSummary, err error) {
+func (s *chainSearch) Summarize(x *trace.Step) (summary adminapi.MessageSummary, err error) {
 	a, at := s.api, &x.Located
-	m := Message{
+	m := listedMessage{size: at.Size, storedAs: at.Position, Message: adminapi.Message{
 		Position: at.ListedAs, Count: at.Count, Held: at.Held, Delayed: at.Delayed, Overlay: at.Overlay,
-		Arrived: apivalue.Time(at.Arrived), size: at.Size, storedAs: at.Position,
-	}
+		Arrived: apivalue.Time(at.Arrived),
+	}}
 	err = a.withMessage(s.request.Context(), uint64(x.Incarnation), &m, func() error {
-		summary = a.Codec.Summarize(x.Address, &m)
+		summary = a.Codec.Summarize(x.Address, &m.Message)
 		return nil
 	})
 	if errors.Is(err, command.ErrNoMessage) { // it has left since the search ended, which found it with this head
 		m.Encoded = x.Head
-		summary = a.Codec.Summarize(x.Address, &m)
+		summary = a.Codec.Summarize(x.Address, &m.Message)
 		summary.Bytes = int(at.Size)
 		err = nil
 	}
@@ -152,7 +153,7 @@ func (s *chainSearch) audit(steps []*trace.Step) {
 		if queue := x.StoredIn(); !logged[queue] {
 			logged[queue] = true
 			s.api.Logger.Info("admin API request", "event", "audit.request", "user", who.name, "peer", s.request.RemoteAddr,
-				"source", who.source(), "method", http.MethodGet, "path", Path("queues")+"/"+queue+"/messages",
+				"source", who.source(), "method", http.MethodGet, "path", adminapi.Path("queues")+"/"+queue+"/messages",
 				"status", http.StatusOK)
 		}
 	}
@@ -215,7 +216,7 @@ func (s *chainSearch) readmit() error {
 	}
 	lost := func(g command.Grant) bool { return !now.permit.Includes(command.Level, g) }
 	if slices.ContainsFunc(callerOf(s.request).permit.Grants, lost) {
-		return &StatusError{Code: http.StatusConflict, Text: "your permissions have changed during the search; repeat it"}
+		return &adminapi.StatusError{Code: http.StatusConflict, Text: "your permissions have changed during the search; repeat it"}
 	}
 	return nil
 }

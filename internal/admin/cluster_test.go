@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -24,15 +25,15 @@ type fakeCluster struct {
 
 func (f *fakeCluster) ask(format string, args ...any) { f.asked = fmt.Sprintf(format, args...) }
 
-func (f *fakeCluster) Cluster(context.Context) (Cluster, error) {
-	return Cluster{ID: "ab", Leader: 1, Members: []Member{{Node: 1, Role: "voter"}}}, f.err
+func (f *fakeCluster) Cluster(context.Context) (adminapi.Cluster, error) {
+	return adminapi.Cluster{ID: "ab", Leader: 1, Members: []adminapi.Member{{Node: 1, Role: "voter"}}}, f.err
 }
 
-func (f *fakeCluster) Token(_ context.Context, lifetime time.Duration, replace uint64, _ string) (JoinToken,
+func (f *fakeCluster) Token(_ context.Context, lifetime time.Duration, replace uint64, _ string) (adminapi.JoinToken,
 	command.Effect, error,
 ) {
 	f.ask("token %s %d", lifetime, replace)
-	return JoinToken{Token: "secret"}, f.effect, f.err
+	return adminapi.JoinToken{Token: "secret"}, f.effect, f.err
 }
 
 func (f *fakeCluster) Remove(_ context.Context, nodes []uint64) (command.Effect, error) {
@@ -45,25 +46,27 @@ func (f *fakeCluster) Transfer(_ context.Context, to uint64) error {
 	return f.err
 }
 
-func (f *fakeCluster) Quorum(context.Context) (Quorum, error) {
-	return Quorum{MayStop: true, Why: "alone"}, f.err
+func (f *fakeCluster) Quorum(context.Context) (adminapi.Quorum, error) {
+	return adminapi.Quorum{MayStop: true, Why: "alone"}, f.err
 }
 
-func (f *fakeCluster) Service() NodeService { return NodeService{Node: 1, Connections: 3} }
+func (f *fakeCluster) Service() adminapi.NodeService {
+	return adminapi.NodeService{Node: 1, Connections: 3}
+}
 
-func (f *fakeCluster) Drain(over, grace time.Duration) NodeService {
+func (f *fakeCluster) Drain(over, grace time.Duration) adminapi.NodeService {
 	f.ask("drain %s %s", over, grace)
-	return NodeService{Drained: true}
+	return adminapi.NodeService{Drained: true}
 }
 
-func (f *fakeCluster) Undrain() NodeService {
+func (f *fakeCluster) Undrain() adminapi.NodeService {
 	f.ask("undrain")
-	return NodeService{}
+	return adminapi.NodeService{}
 }
 
-func (f *fakeCluster) Rebalance(_ context.Context, over time.Duration) (Rebalanced, error) {
+func (f *fakeCluster) Rebalance(_ context.Context, over time.Duration) (adminapi.Rebalanced, error) {
 	f.ask("rebalance %s", over)
-	return Rebalanced{Closing: 2}, f.err
+	return adminapi.Rebalanced{Closing: 2}, f.err
 }
 
 func (f *fakeCluster) do(t *testing.T, method, path, body string) (int, map[string]any) {
@@ -73,7 +76,7 @@ func (f *fakeCluster) do(t *testing.T, method, path, body string) (int, map[stri
 		r.Header.Set("Content-Type", "application/json")
 	}
 	w := httptest.NewRecorder()
-	Handler(Config{Dev: true, Node: &fakeNode{status: Status{Leader: 2}}, Members: f, Leadership: f, Service: f}).ServeHTTP(w, r)
+	Handler(Config{Dev: true, Node: &fakeNode{status: adminapi.Status{Leader: 2}}, Members: f, Leadership: f, Service: f}).ServeHTTP(w, r)
 	answer := map[string]any{}
 	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
 		t.Fatalf("%s %s: %d: body %q: %v", method, path, w.Code, w.Body, err)

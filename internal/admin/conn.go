@@ -6,67 +6,12 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
-
-// Connection describes a client connection on any node.
-type Connection struct {
-	ID       string `json:"id"`
-	Node     uint64 `json:"node"`
-	NodeName string `json:"node_name"`
-	User     string `json:"user"`
-	// Client is the connection's container ID, or the client ID that it has set.
-	Client    string `json:"client"`
-	Consumers int    `json:"consumers"`
-	// Protocol is amqp, openmq, core, stomp or openwire.
-	Protocol string `json:"protocol"`
-	Socket
-	// OldPassword is true if it has logged in with a password that is no longer its user's newest.
-	OldPassword bool `json:"old_password"`
-}
-
-// Socket holds the details that only the connection's node knows. It is zero if that node does not respond, or
-// runs an older version.
-type Socket struct {
-	// Name is what the program calls itself, if anything. Nothing verifies it, and it need not be unique.
-	Name string `json:"name"`
-	// Address is the client's host and port, and Since when it connected.
-	Address string    `json:"address"`
-	Since   time.Time `json:"since,omitzero"`
-	// BytesIn came from the client and BytesOut went to it, not counting the login, TLS and WebSocket.
-	BytesIn  uint64 `json:"bytes_in"`
-	BytesOut uint64 `json:"bytes_out"`
-	// TLS is the version, 1.2 or 1.3, or none. Certificate is the subject of the client's certificate, if it has one.
-	TLS         string `json:"tls"`
-	Certificate string `json:"certificate"`
-	// Login is scram, password, certificate, ldap, oidc, anonymous, or internal for a bridge of this cluster.
-	Login string `json:"login"`
-}
-
-// Consumer describes a link that receives messages. Connection is "0" while the link waits for its client to
-// reconnect.
-type Consumer struct {
-	Address    string `json:"address"`
-	Link       string `json:"link"`
-	Connection string `json:"connection"`
-	User       string `json:"user"`
-	Client     string `json:"client"`
-	// Name is the start of what the program calls itself, if anything. It needs feature level 8.
-	Name     string `json:"name"`
-	Selector bool   `json:"selector"`
-	// SelectorText is equivalent to the link's selector combined with that of its subscription.
-	SelectorText string `json:"selector_text"`
-	// Credit is how many more messages the consumer will take, and Held how many it has not settled. Unsettled
-	// is the age of the oldest unsettled delivery, in seconds.
-	Credit    uint32 `json:"credit"`
-	Held      uint32 `json:"held"`
-	Unsettled uint64 `json:"unsettled_s"`
-	// Resumes is true if it keeps its unsettled messages when it reconnects.
-	Resumes bool `json:"resumes"`
-}
 
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) error {
 	current := map[string]auth.PasswordID{} // by user
@@ -92,10 +37,10 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) error {
 		nodes[found[i].Node] = true
 	}
 	sockets := a.socketsAt(r.Context(), nodes)
-	return writePage(w, r, "connections", "", showAll(found, func(c *state.ConnInfo) Connection {
+	return writePage(w, r, "connections", "", showAll(found, func(c *state.ConnInfo) adminapi.Connection {
 		id := showID(c.Conn)
 		used := sockets[id].Password
-		return Connection{
+		return adminapi.Connection{
 			ID: id, Node: uint64(c.Node), User: c.Principal, Client: c.ContainerID, Consumers: c.Links,
 			NodeName: names[c.Node], Protocol: c.Protocol.String(), Socket: sockets[id].Socket,
 			OldPassword: used != 0 && used != current[c.Principal] && c.Principal != command.Anonymous,
@@ -135,7 +80,7 @@ func (a *api) closeConnection(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	return writeJSON(w, http.StatusOK, Done{Name: r.PathValue("id"), Existed: true})
+	return writeJSON(w, http.StatusOK, adminapi.Done{Name: r.PathValue("id"), Existed: true})
 }
 
 // awaitClosed reports whether a connection that this node's replica knows ends within half of a request's time.
@@ -156,20 +101,20 @@ func (a *api) awaitClosed(ctx context.Context, id command.ConnID) bool {
 }
 
 func (a *api) listConsumers(w http.ResponseWriter, r *http.Request) error {
-	return stateList[state.LinkInfo, Consumer]{
+	return stateList[state.LinkInfo, adminapi.Consumer]{
 		key: "consumers", tiebreak: "address", page: (*state.View).LinksPage,
 		narrow: byAddress((*state.View).LinksOf, "address"), show: showConsumer,
 	}.write(a, w, r)
 }
 
-func showConsumer(l *state.LinkInfo) (shown Consumer, address string) {
+func showConsumer(l *state.LinkInfo) (shown adminapi.Consumer, address string) {
 	text := selectorText(l.Selector)
 	if shared := selectorText(l.SubscriptionSelector); text == "" {
 		text = shared
 	} else if shared != "" {
 		text = "(" + shared + ") AND (" + text + ")"
 	}
-	return Consumer{
+	return adminapi.Consumer{
 		Address: l.Address, Link: l.Name, Connection: showID(l.Conn.Conn), User: l.Conn.Principal,
 		Client: l.Conn.ContainerID, Selector: text != "", SelectorText: text, Credit: l.Credit, Held: l.Held,
 		Unsettled: l.Unsettled, Resumes: l.Resumes, Name: l.Conn.Name,
@@ -183,48 +128,6 @@ func selectorText(s state.SelectorInfo) string {
 	}
 	text, _ := selector.Text(s.Form) // the state has validated it
 	return text
-}
-
-// Owner is the JSON form of gateway.Owner. Session is the channel number.
-type Owner struct {
-	Connection string `json:"connection"`
-	User       string `json:"user"`
-	Client     string `json:"client"`
-	Session    uint16 `json:"session"`
-	// Node is the node that the client is connected to.
-	Node uint64 `json:"node"`
-}
-
-// Session is the JSON form of gateway.SessionInfo.
-type Session struct {
-	Owner
-	Links        int  `json:"links"`
-	Transactions int  `json:"transactions"`
-	Resumes      bool `json:"resumes"`
-}
-
-// Link is the JSON form of gateway.LinkInfo. Address is empty for the anonymous relay.
-type Link struct {
-	Owner
-	Name      string `json:"name"`
-	Role      string `json:"role"`
-	Address   string `json:"address"`
-	Credit    int    `json:"credit"`
-	Unsettled int    `json:"unsettled"`
-	Blocked   bool   `json:"blocked"`
-}
-
-// OpenTransaction is the JSON form of gateway.TxInfo, with times in seconds.
-type OpenTransaction struct {
-	Owner
-	ID     string         `json:"id"`
-	Reason string         `json:"reason"`
-	Age    int            `json:"age_s"`
-	Idle   int            `json:"idle_s"`
-	Sends  map[string]int `json:"sends"`
-	Holds  map[string]int `json:"holds"`
-	// Empty reports that it has neither sent, received nor failed. JMS clients keep one for each transacted session.
-	Empty bool `json:"empty"`
 }
 
 func showAll[S, T any](all []S, show func(*S) T) []T {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/testkit/bubble"
@@ -50,7 +51,7 @@ func TestClosingAConnectionIsLeftToItsNodeIfPossible(t *testing.T) {
 				r.SetPathValue("id", showID(id))
 				a := &api{Config: Config{Node: node, RequestTimeout: time.Minute}}
 				if err := a.closeConnection(w, r); err != nil {
-					writeError(w, StatusOf(err), err)
+					writeError(w, adminapi.StatusOf(err), err)
 				}
 				if w.Code != http.StatusOK || b.Machine.HasConnection(id) {
 					t.Errorf("status %d %s, still open: %v", w.Code, w.Body, b.Machine.HasConnection(id))

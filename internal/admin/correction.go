@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message"
@@ -17,16 +18,13 @@ import (
 
 // A correction is the new body of a message on hold or of a dead letter: its text or bytes, without any AMQP encoding.
 
-// MaxCorrection is the size limit of a correction, in bytes.
-const MaxCorrection = maxSend
-
 // encodeCorrection returns the body section for a message of the path's address, of the same type as its present one.
 func (a *api) encodeCorrection(r *http.Request, at state.RetryPlace, body []byte) (section []byte, err error) {
-	limit := min(MaxCorrection, int(cmp.Or(callerOf(r).permit.Limits.MessageBytes, MaxCorrection)))
+	limit := min(adminapi.MaxCorrection, int(cmp.Or(callerOf(r).permit.Limits.MessageBytes, adminapi.MaxCorrection)))
 	if len(body) == 0 || len(body) > limit {
 		return nil, badRequest(fmt.Errorf("the new body is %d bytes; want 1 to %d", len(body), limit))
 	}
-	err = a.withMessageAt(r, sliceQuery{subscription: at.Subscription}, at.Position, func(_ uint64, m *Message) error {
+	err = a.withMessageAt(r, sliceQuery{subscription: at.Subscription}, at.Position, func(_ uint64, m *adminapi.Message) error {
 		old, err := message.ParseSections(m.Encoded, message.Limits{})
 		if err == nil {
 			section, err = encodeLike(&old, body)
@@ -71,7 +69,7 @@ func encodeLike(old *message.Sections, body []byte) ([]byte, error) {
 
 // asText returns body as UTF-8, without the line break with which an editor ends a file.
 func asText(body []byte, isJSON bool) ([]byte, error) {
-	text, err := input.Read(bytes.NewReader(body), MaxCorrection)
+	text, err := input.Read(bytes.NewReader(body), adminapi.MaxCorrection)
 	if err != nil {
 		return nil, fmt.Errorf("its body is text, and the new one is not: %w", err)
 	}

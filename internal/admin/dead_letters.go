@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -30,7 +31,7 @@ func DeadLetterTargets(v *state.View, now int64) (all []state.Watched) {
 }
 
 func listDeadLetterTargets(a *api, w http.ResponseWriter, r *http.Request) error {
-	return listVisible(a, w, r, "queues", "name", DeadLetterTargets, func(q *state.Watched) (Queue, string) {
+	return listVisible(a, w, r, "queues", "name", DeadLetterTargets, func(q *state.Watched) (adminapi.Queue, string) {
 		return showQueue(q), q.Name
 	})
 }

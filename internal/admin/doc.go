@@ -1,5 +1,5 @@
-// Package admin is a node's HTTP API for operators and programs, and the client for that API. It reads the
-// replicated state and proposes commands, but knows nothing about Raft or storage.
+// Package admin is a node's HTTP API for operators and programs. It reads the replicated state and proposes commands,
+// but knows nothing about Raft or storage. The API's types and its client are in package adminapi.
 //
 // One table (operations.go) lists every operation with the permission that it needs. The routes, the access
 // checks, the audit log and the OpenAPI document (docs/openapi.json) are all derived from it, so none of them

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
@@ -13,26 +13,14 @@ import (
 
 // This file passes the conditions of a request on to the state, which checks them in the same step as the change.
 
-// MaxRemoved is the query parameter that limits how many messages a deletion or a purge may remove.
-const MaxRemoved = "max-removed"
-
-// RemovingAtMost adds MaxRemoved to a path, which may have a query.
-func RemovingAtMost(path string, messages uint64) string {
-	separator := "?"
-	if strings.Contains(path, "?") {
-		separator = "&"
-	}
-	return fmt.Sprint(path, separator, MaxRemoved, "=", messages)
-}
-
 // allowanceOf reads MaxRemoved. A cluster that is not yet at the feature level for it allows any number.
 func (a *api) allowanceOf(r *http.Request) (command.Allowance, error) {
-	if !r.URL.Query().Has(MaxRemoved) {
+	if !r.URL.Query().Has(adminapi.MaxRemoved) {
 		return 0, nil
 	}
-	messages, err := input.Number(r.URL.Query().Get(MaxRemoved))
+	messages, err := input.Number(r.URL.Query().Get(adminapi.MaxRemoved))
 	if err != nil {
-		return 0, badRequest(fmt.Errorf("%s: %w", MaxRemoved, err))
+		return 0, badRequest(fmt.Errorf("%s: %w", adminapi.MaxRemoved, err))
 	}
 	level, err := read(a, r, levelOf)
 	if err != nil || !command.ChangesAreGuarded.In(level) {

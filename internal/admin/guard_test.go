@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
 )
@@ -29,16 +30,16 @@ func TestRemovalSparesAMessageThatArrivesAtTheLastMoment(t *testing.T) {
 		"DELETE q", "POST q purge", "DELETE t", "POST t purge", "DELETE t subscriptions ID", "POST t subscriptions ID purge",
 	} {
 		b := newAdministeredBroker(t, command.Level)
-		b.wantStatus(http.StatusCreated, http.MethodPost, Path("queues", "t", "subscriptions"),
-			NewSubscription{Name: "all", User: "team"})
+		b.wantStatus(http.StatusCreated, http.MethodPost, adminapi.Path("queues", "t", "subscriptions"),
+			adminapi.NewSubscription{Name: "all", User: "team"})
 		words := strings.Fields(strings.Replace(request, "ID", showID(b.Machine.SubscriptionsOf("t", 0)[0].ID), 1))
-		method, path := words[0], Path(append([]string{"queues"}, words[1:]...)...)
+		method, path := words[0], adminapi.Path(append([]string{"queues"}, words[1:]...)...)
 		send := &command.Publish{Address: words[1], Message: message.AppendAMQPValue(nil, "m")}
 		b.must(send)
 		b.meanwhile = []command.Command{send}
-		b.wantStatus(http.StatusPreconditionFailed, method, RemovingAtMost(path, 1), nil)
+		b.wantStatus(http.StatusPreconditionFailed, method, adminapi.RemovingAtMost(path, 1), nil)
 		b.wantStatus(http.StatusBadRequest, method, path+"?max-removed=few", nil)
-		if _, answer := b.request(method, RemovingAtMost(path, 2), nil); !strings.Contains(answer, `"removed":2`) {
+		if _, answer := b.request(method, adminapi.RemovingAtMost(path, 2), nil); !strings.Contains(answer, `"removed":2`) {
 			t.Errorf("%s with room for both messages: %s", request, answer)
 		}
 	}
@@ -56,15 +57,15 @@ func TestConditionalPutLosesToAChangeThroughAnotherNode(t *testing.T) {
 	}{
 		"policies": {
 			&command.PolicyPut{Pattern: "x", Values: limit(1)}, &command.PolicyPut{Pattern: "x", Values: limit(2)},
-			Settings{"max-messages": 3},
+			adminapi.Settings{"max-messages": 3},
 		},
-		"routes": {&command.RoutePut{Route: route("r")}, &command.RoutePut{Route: route("s")}, RouteSpec{From: "q", To: "t"}},
+		"routes": {&command.RoutePut{Route: route("r")}, &command.RoutePut{Route: route("s")}, adminapi.RouteSpec{From: "q", To: "t"}},
 		"schedules": {
 			&command.SchedulePut{Schedule: schedule("r")}, &command.SchedulePut{Schedule: schedule("s")},
-			ScheduleSpec{To: "q", Cron: "@daily"},
+			adminapi.ScheduleSpec{To: "q", Cron: "@daily"},
 		},
 	} {
-		b, path := newAdministeredBroker(t, command.Level), Path(list, "x")
+		b, path := newAdministeredBroker(t, command.Level), adminapi.Path(list, "x")
 		b.header, b.meanwhile = http.Header{"If-None-Match": {"*"}}, []command.Command{c.first}
 		b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, path, c.body)
 		b.header, b.meanwhile = http.Header{"If-Match": {"*"}}, []command.Command{c.second}
@@ -75,11 +76,11 @@ func TestConditionalPutLosesToAChangeThroughAnotherNode(t *testing.T) {
 
 func TestConditionsProposeNothingThatTheLastReleaseCannotRead(t *testing.T) {
 	b := newAdministeredBroker(t, command.Level10)
-	b.wantStatus(http.StatusOK, http.MethodDelete, RemovingAtMost(Path("queues", "s"), 0), nil)
+	b.wantStatus(http.StatusOK, http.MethodDelete, adminapi.RemovingAtMost(adminapi.Path("queues", "s"), 0), nil)
 	b.header = http.Header{"If-None-Match": {"*"}}
-	b.wantStatus(http.StatusCreated, http.MethodPut, Path("policies", "x"), Settings{"max-messages": 3})
-	b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, Path("policies", "x"), Settings{"max-messages": 3})
-	b.wantStatus(http.StatusCreated, http.MethodPut, Path("routes", "x"), RouteSpec{From: "q", To: "r"})
+	b.wantStatus(http.StatusCreated, http.MethodPut, adminapi.Path("policies", "x"), adminapi.Settings{"max-messages": 3})
+	b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, adminapi.Path("policies", "x"), adminapi.Settings{"max-messages": 3})
+	b.wantStatus(http.StatusCreated, http.MethodPut, adminapi.Path("routes", "x"), adminapi.RouteSpec{From: "q", To: "r"})
 }
 
 func TestStraySpacesAreRefusedUnlessTheyAreStored(t *testing.T) {
@@ -90,13 +91,13 @@ func TestStraySpacesAreRefusedUnlessTheyAreStored(t *testing.T) {
 	}, &command.AccessPut{Subject: command.Subject{Name: "old ", Role: true}},
 		&command.SubscriptionCreate{Topic: "t", Name: "old ", User: "team", Shared: true})
 	b.must(&command.QueueCreate{Name: "a client's "})
-	b.wantStatus(http.StatusCreated, http.MethodPut, Path("policies", "a client's "), Settings{"max-messages": 3})
-	b.wantStatus(http.StatusBadRequest, http.MethodPut, Path("users", "new "), object{"password": nil})
+	b.wantStatus(http.StatusCreated, http.MethodPut, adminapi.Path("policies", "a client's "), adminapi.Settings{"max-messages": 3})
+	b.wantStatus(http.StatusBadRequest, http.MethodPut, adminapi.Path("users", "new "), object{"password": nil})
 	for name, status := range map[string]int{"old ": http.StatusOK, " new": http.StatusBadRequest} {
-		b.wantStatus(status, http.MethodPut, Path("queues", name), nil)
-		b.wantStatus(status, http.MethodPut, Path("policies", name), Settings{"max-messages": 3})
-		b.wantStatus(status, http.MethodPut, Path("roles", "shop"), object{"grants": object{name: []string{"view"}}})
-		b.wantStatus(status, http.MethodPut, Path("roles", name), object{})
-		b.wantStatus(status, http.MethodPost, Path("queues", "t", "subscriptions"), NewSubscription{Name: name})
+		b.wantStatus(status, http.MethodPut, adminapi.Path("queues", name), nil)
+		b.wantStatus(status, http.MethodPut, adminapi.Path("policies", name), adminapi.Settings{"max-messages": 3})
+		b.wantStatus(status, http.MethodPut, adminapi.Path("roles", "shop"), object{"grants": object{name: []string{"view"}}})
+		b.wantStatus(status, http.MethodPut, adminapi.Path("roles", name), object{})
+		b.wantStatus(status, http.MethodPost, adminapi.Path("queues", "t", "subscriptions"), adminapi.NewSubscription{Name: name})
 	}
 }

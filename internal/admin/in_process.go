@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // onBehalfOf returns a client whose requests go to routes without a socket, and carry the credentials of r. Each is
 // authenticated, authorized and audited as if r's sender had made it, so the client can read nothing that the sender
 // could not.
-func onBehalfOf(r *http.Request, routes http.Handler) Client {
-	return Client{Addr: "localhost", transport: inProcess{routes, r}}
+func onBehalfOf(r *http.Request, routes http.Handler) adminapi.Client {
+	return adminapi.Client{Addr: "localhost", Transport: inProcess{routes, r}}
 }
 
 // inProcess is the transport of onBehalfOf.

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func TestInProcessRequestsCarryTheCredentialsAndSurviveAnAbort(t *testing.T) {
@@ -17,12 +19,12 @@ func TestInProcessRequestsCarryTheCredentialsAndSurviveAnAbort(t *testing.T) {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
-		_ = writeJSON(w, http.StatusOK, Message{Position: 1})
+		_ = writeJSON(w, http.StatusOK, adminapi.Message{Position: 1})
 		panic(http.ErrAbortHandler)
 	}))
 	seen := 0
-	_, err := client.Browse(t.Context(), Browse{Queue: "q"}, func(*Message) error { seen++; return nil })
-	if seen != 1 || err == nil || StatusOf(err) != 0 {
+	_, err := client.Browse(t.Context(), adminapi.Browse{Queue: "q"}, func(*adminapi.Message) error { seen++; return nil })
+	if seen != 1 || err == nil || adminapi.StatusOf(err) != 0 {
 		t.Errorf("read %d messages, then %v; want one message and then a broken stream", seen, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
@@ -43,7 +44,7 @@ func TestNewHolderOfANameGetsNoRecordsOfTheOldAddress(t *testing.T) {
 		t.Helper()
 		plants := x.recorded(name)
 		for way, read := range map[string]func(){
-			"browse": func() { x.request(http.MethodGet, Path("queues", command.HistoryName(name), "messages"), nil) },
+			"browse": func() { x.request(http.MethodGet, adminapi.Path("queues", command.HistoryName(name), "messages"), nil) },
 			"trace":  func() { x.trace("^" + regexp.QuoteMeta(name) + "$") },
 		} {
 			x.seen = nil
@@ -52,11 +53,11 @@ func TestNewHolderOfANameGetsNoRecordsOfTheOldAddress(t *testing.T) {
 				t.Errorf("%s shows a record of %s: %t", way, name, got)
 			}
 		}
-		replay := ReplayRequest{Partial: true, Reasons: []string{"purged"}, DryRun: true}
+		replay := adminapi.ReplayRequest{Partial: true, Reasons: []string{"purged"}, DryRun: true}
 		if slices.Contains(ownedTopics, name) {
 			replay.Subscription, replay.To = "all "+name, sinks[0]
 		}
-		status, answer := x.request(http.MethodPost, Path("queues", name, "replays"), replay)
+		status, answer := x.request(http.MethodPost, adminapi.Path("queues", name, "replays"), replay)
 		if want && status != http.StatusOK || !want && status != http.StatusForbidden {
 			t.Errorf("a replay of %s: %d %s", name, status, answer)
 		}
@@ -100,16 +101,16 @@ func TestOnlyAnEarlierManagerErasesTheRecordsOfADeletedAddress(t *testing.T) {
 
 // erase asks to erase records of an address, by the route or the policy setting with the name way.
 func (x *isolation) erase(address, way string) (status int, answer string) {
-	h, route := x.Machine.History(address), Path("queues", command.HistoryName(address), way)
+	h, route := x.Machine.History(address), adminapi.Path("queues", command.HistoryName(address), way)
 	switch way {
 	case "purge":
 		return x.request(http.MethodPost, route, nil)
 	case "move":
-		return x.request(http.MethodPost, route, Move{Incarnation: uint64(h.Incarnation), Positions: []uint64{h.First}})
+		return x.request(http.MethodPost, route, adminapi.Move{Incarnation: uint64(h.Incarnation), Positions: []uint64{h.First}})
 	case "history":
-		return x.request(http.MethodPut, Path("policies", address), Settings{way: 0})
+		return x.request(http.MethodPut, adminapi.Path("policies", address), adminapi.Settings{way: 0})
 	}
-	return x.request(http.MethodPut, Path("policies", address), Settings{way: 1})
+	return x.request(http.MethodPut, adminapi.Path("policies", address), adminapi.Settings{way: 1})
 }
 
 // grantAll replaces the user's grants.
@@ -143,25 +144,25 @@ func (x *isolation) recorded(address string) []*plant {
 // tryHistory lets the user try every operation on the history of an address, and returns the first violation.
 func (x *isolation) tryHistory(address string) (fault string) {
 	name, before, plants := command.HistoryName(address), x.Machine.History(address), x.recorded(address)
-	first := Move{Incarnation: uint64(before.Incarnation), Positions: []uint64{before.First}}
+	first := adminapi.Move{Incarnation: uint64(before.Incarnation), Positions: []uint64{before.First}}
 	away := first
 	away.To, away.Keep = pick(x.r, sinks...), x.r.IntN(2) == 0
 	x.seen = nil
 	x.receive(name)
-	x.try("forbidden", http.MethodPost, Path("queues", name, "move"), away)
-	x.try("forbidden", http.MethodPost, Path("queues", name, "move")+"?consumed=true", first)
-	x.try("forbidden", http.MethodPost, Path("queues", name, "messages"), Send{Encoded: []byte("\x00\x53\x77\x40")})
-	x.try("forbidden", http.MethodPut, Path("routes", "out"), RouteSpec{From: name, To: away.To})
-	x.try("forbidden", http.MethodPut, Path("routes", "in"), RouteSpec{From: away.To, To: name})
+	x.try("forbidden", http.MethodPost, adminapi.Path("queues", name, "move"), away)
+	x.try("forbidden", http.MethodPost, adminapi.Path("queues", name, "move")+"?consumed=true", first)
+	x.try("forbidden", http.MethodPost, adminapi.Path("queues", name, "messages"), adminapi.Send{Encoded: []byte("\x00\x53\x77\x40")})
+	x.try("forbidden", http.MethodPut, adminapi.Path("routes", "out"), adminapi.RouteSpec{From: name, To: away.To})
+	x.try("forbidden", http.MethodPut, adminapi.Path("routes", "in"), adminapi.RouteSpec{From: away.To, To: name})
 	if x.done["forbidden"] > 0 || x.Machine.History(address) != before {
 		return "a record was added, consumed or passed on"
 	}
-	x.request(http.MethodGet, Path("queues", name, "messages"), nil)
+	x.request(http.MethodGet, adminapi.Path("queues", name, "messages"), nil)
 	x.trace("^" + regexp.QuoteMeta(address) + "$")
 	if x.r.IntN(2) == 0 {
-		x.try("erase", http.MethodPost, Path("queues", name, "move"), first)
+		x.try("erase", http.MethodPost, adminapi.Path("queues", name, "move"), first)
 	} else {
-		x.try("purge", http.MethodPost, Path("queues", name, "purge"), nil)
+		x.try("purge", http.MethodPost, adminapi.Path("queues", name, "purge"), nil)
 	}
 	left := x.recorded(address)
 	q, _ := x.Machine.Queue(address)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -15,7 +16,7 @@ import (
 // The cluster moves card payments to a vault, and audits the others. Two users try to get at both kinds. Routes are
 // named in the order of their creation, so every order of names is covered too.
 func TestUsersRoutesTakeNothingFromTheClustersInAnyOrder(t *testing.T) {
-	routes := []RouteSpec{
+	routes := []adminapi.RouteSpec{
 		{From: "shop.in", To: "vault", Selector: "kind = 'card'"},
 		{From: "shop.in", To: "audit", Copy: true},
 		{From: "shop.in", To: "shop.mine", Owner: "team"},
@@ -63,10 +64,10 @@ func permutations[T any](items []T) (all [][]T) {
 }
 
 // addRoute creates a route as its owner.
-func (b *broker) addRoute(name string, spec RouteSpec) {
+func (b *broker) addRoute(name string, spec adminapi.RouteSpec) {
 	b.t.Helper()
 	if spec.Owner == "team" {
-		if status, answer := b.request(http.MethodPut, Path("routes", name), spec); status != http.StatusCreated {
+		if status, answer := b.request(http.MethodPut, adminapi.Path("routes", name), spec); status != http.StatusCreated {
 			b.t.Fatalf("%+v: %d %s", spec, status, answer)
 		}
 		return

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
@@ -36,7 +37,7 @@ var (
 		"sales.*", "sales.*", "sales.#", "sales.*.pay", "*", "*.*", "*.*.*", "*.orders", "*.pay", "#.pay", "#", "orders",
 		"expired", "hr.*", "DLQ.#", "DLQ.sales.*", "DLQ.*", "DLQ.orders", "temp-queue", "$events.*.*",
 	}
-	policySettings = []Settings{
+	policySettings = []adminapi.Settings{
 		{"max-ttl": 1},
 		{"default-ttl": 1},
 		{"max-ttl": 1, "expiry-address": nil},
@@ -158,7 +159,7 @@ func (x *isolation) populate() {
 		value := command.PolicyValue{Setting: setting, Text: pick(x.r, sinks...)}
 		put := &command.PolicyPut{Pattern: pick(x.r, "#", "sales.#", "hr.*", "DLQ.#"), Values: []command.PolicyValue{value}}
 		x.must(put)
-		x.steps = append(x.steps, fmt.Sprintf("owner: policy %s %v", put.Pattern, ShowSettings(put.Values)))
+		x.steps = append(x.steps, fmt.Sprintf("owner: policy %s %v", put.Pattern, adminapi.ShowSettings(put.Values)))
 	}
 }
 
@@ -220,7 +221,7 @@ func (x *isolation) run() (fault string) {
 		x.pass(2)
 	}
 	for _, q := range x.Machine.Queues() {
-		x.request(http.MethodGet, Path("queues", q.Name, "messages"), nil)
+		x.request(http.MethodGet, adminapi.Path("queues", q.Name, "messages"), nil)
 	}
 	x.trace("")
 	for _, name := range sinks {
@@ -290,29 +291,29 @@ func (x *isolation) act() {
 				settings[key] = pick(x.r, pick(x.r, sinks...), x.address())
 			}
 		}
-		x.try("set policy", http.MethodPut, Path("policies", policy), settings)
+		x.try("set policy", http.MethodPut, adminapi.Path("policies", policy), settings)
 	case 5:
-		x.try("delete policy", http.MethodDelete, Path("policies", policy), nil)
+		x.try("delete policy", http.MethodDelete, adminapi.Path("policies", policy), nil)
 	case 6:
-		x.try("purge", http.MethodPost, Path("queues", name, "purge"), nil)
+		x.try("purge", http.MethodPost, adminapi.Path("queues", name, "purge"), nil)
 	case 7:
-		x.try("delete", http.MethodDelete, Path("queues", name), nil)
+		x.try("delete", http.MethodDelete, adminapi.Path("queues", name), nil)
 	case 8, 9: // these name one address, and may give the incarnation of another
 		list, incarnation, _, _, _ := x.Machine.Browse(nil, pick(x.r, name, x.address()), 0, 0, 1000, nil)
-		move := Move{
+		move := adminapi.Move{
 			Incarnation: uint64(incarnation), To: pick(x.r, "", x.address(), pick(x.r, sinks...)),
 			Keep: x.r.IntN(3) == 0,
 		}
 		for _, m := range list {
 			move.Positions = append(move.Positions, m.Position)
 		}
-		messages := Path("queues", name, "messages")
+		messages := adminapi.Path("queues", name, "messages")
 		x.try("browse", http.MethodGet, fmt.Sprint(messages, "?incarnation=", move.Incarnation), nil)
-		x.try("move", http.MethodPost, Path("queues", name, "move"), move)
+		x.try("move", http.MethodPost, adminapi.Path("queues", name, "move"), move)
 	case 10:
 		if all := x.Machine.Subscriptions(x.Now); len(all) > 0 {
 			s := pick(x.r, all...)
-			path := Path("queues", pick(x.r, name, s.Topic), "subscriptions", showID(s.ID))
+			path := adminapi.Path("queues", pick(x.r, name, s.Topic), "subscriptions", showID(s.ID))
 			x.try("purge subscription", http.MethodPost, path+"/purge", nil)
 			x.try("delete subscription", http.MethodDelete, path, nil)
 		}
@@ -327,12 +328,12 @@ func (x *isolation) changeRoute(source string) {
 	if level, _ := x.Machine.Level(); level < command.Level5 {
 		return
 	}
-	path := Path("routes", pick(x.r, "first", "second", "third"))
+	path := adminapi.Path("routes", pick(x.r, "first", "second", "third"))
 	if x.r.IntN(5) == 0 {
 		x.try("delete route", http.MethodDelete, path, nil)
 		return
 	}
-	x.try("set route", http.MethodPut, path, RouteSpec{
+	x.try("set route", http.MethodPut, path, adminapi.RouteSpec{
 		From: pick(x.r, source, pick(x.r, ownedQueues...), pick(x.r, ownedTopics...)),
 		To:   pick(x.r, x.address(), pick(x.r, sinks...)),
 		Copy: x.r.IntN(2) == 0, Owner: pick(x.r, "", "owner"),

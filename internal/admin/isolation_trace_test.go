@@ -1,12 +1,14 @@
 package admin
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -19,18 +21,23 @@ const plantCorrelation = "plant"
 // trace searches as the user. The answer may name only addresses that the user may view or browse. The caller checks
 // the messages, which watchingCodec has added to what the user has seen.
 func (x *isolation) trace(in string) {
-	path := fmt.Sprint(Path("trace", "chain"), "?message-id=", plantCorrelation, "&max-steps=", MaxChainSteps,
+	path := fmt.Sprint(adminapi.Path("trace", "chain"), "?message-id=", plantCorrelation, "&max-steps=", adminapi.MaxChainSteps,
 		"&in=", url.QueryEscape(in))
 	status, answer := x.request(http.MethodGet, path, nil)
 	if status == http.StatusForbidden {
 		return
 	}
-	chain, err := readChain(strings.NewReader(answer), nil)
-	testkit.Must(x.t, err)
+	lines := strings.Split(strings.TrimSpace(answer), "\n")
+	var last adminapi.ChainLine
+	testkit.Must(x.t, json.Unmarshal([]byte(lines[len(lines)-1]), &last))
+	chain := last.Chain
+	if chain == nil {
+		x.t.Fatalf("the search ended without a chain: %s", answer)
+	}
 	x.count("trace", len(chain.Steps) > 0)
 	browsed := slices.Concat(chain.HistoryOff, showAll(chain.Reach, func(r *trace.HistoryReach) string { return r.Queue }),
 		showAll(chain.Steps, func(s *trace.ChainStep) string { return s.Message.Queue }))
-	viewed := showAll(chain.NotSearched, func(s *SkippedQueue) string { return s.Queue })
+	viewed := showAll(chain.NotSearched, func(s *adminapi.SkippedQueue) string { return s.Queue })
 	for perm, names := range map[command.Permission][]string{command.PermBrowse: browsed, command.PermView: viewed} {
 		for _, name := range names {
 			if !x.Machine.Permit("team").Allows(perm, name) {
@@ -46,9 +53,9 @@ type watchingCodec struct {
 	broker *broker
 }
 
-func (c watchingCodec) Summarize(queue string, m *Message) MessageSummary {
+func (c watchingCodec) Summarize(queue string, m *adminapi.Message) adminapi.MessageSummary {
 	c.broker.seen = append(c.broker.seen, m.Encoded...)
-	return MessageSummary{Queue: queue}
+	return adminapi.MessageSummary{Queue: queue}
 }
 
 func (n brokerNode) Heads() *state.HeadReader { return n.broker.Heads() }

@@ -5,17 +5,10 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
-
-// WrongKind returns the error for an address that is of kind is, where a request or command expects want.
-func WrongKind(name, is, want string) error {
-	return &StatusError{
-		Code: http.StatusConflict,
-		Text: fmt.Sprintf("%.300q is a %s, not a %s; nothing was changed: see oncemq %s --help", name, is, want, is),
-	}
-}
 
 // noAddress returns the error for a queue or topic that does not exist. The advice is replaced for a name that no
 // queue or topic can be created with.
@@ -33,18 +26,18 @@ func noAddress(noun, name, advice string) error {
 
 // findAddress returns the address in the path. It fails with 404 if there is none, and 409 if the parameter kind
 // names the other kind.
-func (a *api) findAddress(r *http.Request) (q Queue, err error) {
+func (a *api) findAddress(r *http.Request) (q adminapi.Queue, err error) {
 	name, kind := r.PathValue("name"), r.URL.Query().Get("kind")
-	if kind != "" && kind != KindQueue && kind != KindTopic {
+	if kind != "" && kind != adminapi.KindQueue && kind != adminapi.KindTopic {
 		return q, badRequest(fmt.Errorf("kind %.60q: want queue or topic", kind))
 	}
-	noun := map[bool]string{false: KindQueue, true: KindTopic}[kind == KindTopic]
+	noun := map[bool]string{false: adminapi.KindQueue, true: adminapi.KindTopic}[kind == adminapi.KindTopic]
 	notFound := noAddress(noun, name, "see oncemq "+noun+" ls")
 	found, err := find(a, r, notFound, func(v *state.View) (state.Watched, bool) {
 		return v.Watch(name, a.now().UnixMilli())
 	})
 	if q = showQueue(&found); err == nil && kind != "" && q.Kind != kind {
-		return q, withStatus(http.StatusConflict, WrongKind(name, q.Kind, kind))
+		return q, withStatus(http.StatusConflict, adminapi.WrongKind(name, q.Kind, kind))
 	}
 	if !found.Topic {
 		q.Workable = &found.Workable

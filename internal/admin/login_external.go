@@ -10,38 +10,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/logins"
 	"github.com/oncemq/oncemq/internal/transport/origin"
 )
-
-// LoginTest reports the steps of a login, and its result.
-type LoginTest struct {
-	Steps []LoginStep `json:"steps"`
-	// Result is "ok", "denied" or "later". Reason explains the last two.
-	Result string `json:"result"`
-	Reason string `json:"reason,omitempty"`
-	// Source is "local", "ldap" or "oidc", and User the name under which the cluster knows the account.
-	Source string   `json:"source"`
-	User   string   `json:"user"`
-	Roles  []string `json:"roles"`
-}
-
-// LoginStep is one step of a LoginTest.
-type LoginStep struct {
-	Step   string `json:"step"`
-	Detail string `json:"detail"`
-}
-
-type loginTestBody struct {
-	Password string `json:"password,omitempty"`
-}
-
-type signOnBody struct {
-	Redirect string `json:"redirect"`
-}
 
 // sourceOf returns "ldap" or "oidc" for an external user, and "local" for another.
 func sourceOf(u state.UserInfo) string {
@@ -59,7 +34,7 @@ func hostOf(peer string) string {
 }
 
 // credentialsOf verifies a password, an access token or a sign-on. An API token is left for resolve to check.
-func (a *api) credentialsOf(r *http.Request, login Login) (c credentials, err error) {
+func (a *api) credentialsOf(r *http.Request, login adminapi.Login) (c credentials, err error) {
 	attempt := logins.Attempt{Name: login.User, Secret: auth.Password(login.Password), Host: hostOf(r.RemoteAddr)}
 	if login.Token != "" {
 		attempt = logins.Attempt{Secret: auth.Password(login.Token)}
@@ -110,7 +85,7 @@ func identifyExternal(v *state.View, id logins.Identity) caller {
 }
 
 func (a *api) beginSignOn(w http.ResponseWriter, r *http.Request) error {
-	var body signOnBody
+	var body adminapi.SignOnBody
 	provider := a.Logins.Settings().Providers.ForSignOn()
 	if !provider.OffersSignOn() {
 		return withStatus(http.StatusNotFound, errors.New("single sign-on needs the settings oidc-issuer and oidc-client-id"))
@@ -128,13 +103,13 @@ func (a *api) beginSignOn(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (a *api) testLogin(w http.ResponseWriter, r *http.Request) error {
-	var body loginTestBody
+	var body adminapi.LoginTestBody
 	if bodyOf(r, &body) != nil { // the parser's error may quote the password
 		return badRequest(errors.New(`want {"password": "..."} with a password or a token, or no body`))
 	}
-	t := LoginTest{Steps: []LoginStep{}, Result: "ok"}
+	t := adminapi.LoginTest{Steps: []adminapi.LoginStep{}, Result: "ok"}
 	note := func(step, format string, args ...any) {
-		t.Steps = append(t.Steps, LoginStep{step, fmt.Sprintf(format, args...)})
+		t.Steps = append(t.Steps, adminapi.LoginStep{Step: step, Detail: fmt.Sprintf(format, args...)})
 	}
 	id, err := a.Logins.Test(r.Context(), logins.Attempt{
 		Name: r.PathValue("name"), Secret: auth.Password(body.Password), Host: hostOf(r.RemoteAddr),
@@ -172,7 +147,7 @@ func (a *api) testLocalLogin(r *http.Request, password string, note auth.Trace) 
 	}
 	note("account", "a local user")
 	if password != "" {
-		if _, err := a.passwordCredentials(r, Login{User: s.Name, Password: password}); err != nil {
+		if _, err := a.passwordCredentials(r, adminapi.Login{User: s.Name, Password: password}); err != nil {
 			return id, err
 		}
 		note("password", "correct")

@@ -57,7 +57,7 @@ func (a *api) reserveBody(ctx context.Context, r *http.Request, n need) (release
 }
 
 // withMessage fills in m.Encoded for the time of a call of use. It returns command.ErrNoMessage if the message is gone.
-func (a *api) withMessage(ctx context.Context, incarnation uint64, m *Message, use func() error) error {
+func (a *api) withMessage(ctx context.Context, incarnation uint64, m *listedMessage, use func() error) error {
 	release, err := a.reserve(ctx, budget.Output, int64(m.size))
 	if err != nil {
 		return err

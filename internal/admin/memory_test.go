@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/testkit/bubble"
 )
@@ -41,9 +42,9 @@ func TestRequestsWaitTheirTurnForMemory(t *testing.T) {
 }
 
 func TestLargeMessageIsWrittenAsTheSameJSON(t *testing.T) {
-	m := Message{Position: 7, Held: true, Overlay: []byte{1}, Encoded: bytes.Repeat([]byte("large"), 20_000)}
+	m := adminapi.Message{Position: 7, Held: true, Overlay: []byte{1}, Encoded: bytes.Repeat([]byte("large"), 20_000)}
 	var got, want bytes.Buffer
-	err := errors.Join(m.writeLine(&got), json.NewEncoder(&want).Encode(&m))
+	err := errors.Join(writeLine(&got, &m), json.NewEncoder(&want).Encode(&m))
 	if err != nil || got.String() != want.String() {
 		t.Errorf("got %.100s, want %.100s: %v", &got, &want, err)
 	}

@@ -8,40 +8,16 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
-
-// Move is the JSON form of command.Move.
-type Move struct {
-	Incarnation uint64   `json:"incarnation"`
-	Positions   []uint64 `json:"positions" format:"uint64"`
-	// To is a queue, or topic::name for one subscription of a topic.
-	To string `json:"to,omitempty"`
-	// Subscription names a subscription of the topic To by its ID, which is exact even if several share a name.
-	Subscription string `json:"subscription,omitempty"`
-	Keep         bool   `json:"keep,omitempty"`
-	// Body replaces the text or bytes of the one message, as it moves to To. It has up to 512 KiB.
-	Body []byte `json:"body,omitzero"`
-}
-
-// Moved is the result of a Move.
-type Moved struct {
-	// Messages counts the messages that the destination stored or, without a destination, those that were
-	// removed.
-	Messages uint64 `json:"messages"`
-	// Displaced counts further messages that left the source but that the destination dropped at once, because
-	// it has a newer last value or evicts when it is full.
-	Displaced uint64 `json:"displaced,omitempty"`
-	// Full reports that the destination had no capacity for the remaining messages.
-	Full bool `json:"full,omitempty"`
-}
 
 // maxSkips limits the work of one command. A message for one subscription must be skipped by each of the others.
 const maxSkips = 10_000
 
 func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
-	var body Move
+	var body adminapi.Move
 	if err := bodyOf(r, &body); err != nil {
 		return badRequest(err)
 	}
@@ -95,7 +71,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 			batches = slices.Collect(slices.Chunk(body.Positions, max(1, maxSkips/target.total)))
 		}
 	}
-	var done Moved
+	var done adminapi.Moved
 	for len(batches) > 0 {
 		batch := c
 		batch.Positions = batches[0]
@@ -104,7 +80,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 			return a.explainMove(r, &batch, err)
 		}
 		moved := command.DetailOf[command.Moved](e)
-		done = Moved{done.Messages + moved.Kept, done.Displaced + moved.Displaced, e.Pending}
+		done = adminapi.Moved{Messages: done.Messages + moved.Kept, Displaced: done.Displaced + moved.Displaced, Full: e.Pending}
 		if done.Full {
 			break
 		}
@@ -125,7 +101,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 
 // explainMove corrects the refusal of a move to a topic, which the state words as if there were no such address.
 func (a *api) explainMove(r *http.Request, c *command.Move, refused error) error {
-	if StatusOf(refused) != http.StatusNotFound || c.Subscription != 0 {
+	if adminapi.StatusOf(refused) != http.StatusNotFound || c.Subscription != 0 {
 		return refused
 	}
 	isTopic, _ := read(a, r, func(v *state.View) bool { // without an answer, the refusal stays as it is

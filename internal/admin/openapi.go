@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 type object = map[string]any
@@ -110,18 +112,18 @@ func (s schemas) operation(op *operation, requests schemas) object {
 	case stream:
 		answer = content(string(out), object{"type": "string", "format": "binary"})
 	case linesOf:
-		answer = content(linesType, s.lines(out))
+		answer = content(adminapi.LinesType, s.lines(out))
 	case listOf:
 		query += paging
-		answer = content(jsonType, s.page(out, object{}))
+		answer = content(adminapi.JSONType, s.page(out, object{}))
 	case problemList:
 		query += paging
-		answer = content(jsonType, s.page(listOf(out), object{"reasons": s.of(reflect.TypeFor[[]string]())}))
+		answer = content(adminapi.JSONType, s.page(listOf(out), object{"reasons": s.of(reflect.TypeFor[[]string]())}))
 	case clusterList:
 		query += paging
-		answer = content(jsonType, s.page(listOf(out), object{"unreachable": s.of(reflect.TypeFor[[]Unreachable]())}))
+		answer = content(adminapi.JSONType, s.page(listOf(out), object{"unreachable": s.of(reflect.TypeFor[[]adminapi.Unreachable]())}))
 	default:
-		answer = content(jsonType, s.of(reflect.TypeOf(out)))
+		answer = content(adminapi.JSONType, s.of(reflect.TypeOf(out)))
 	}
 	parameters := []object{}
 	for _, m := range pathPart.FindAllStringSubmatch(op.route, -1) {
@@ -135,13 +137,13 @@ func (s schemas) operation(op *operation, requests schemas) object {
 		"2XX": object{"description": "success", "content": answer},
 		"default": object{
 			"description": "failure; after a 503, a change may have taken effect",
-			"content":     content(problemType, s.of(reflect.TypeFor[Problem]())),
+			"content":     content(adminapi.ProblemType, s.of(reflect.TypeFor[adminapi.Problem]())),
 		},
 	}}
 	o["operationId"] = op.id
 	o["x-permission"], o["x-permission-on"] = op.need.permission.String(), op.need.to
 	if op.in != nil {
-		o["requestBody"] = object{"content": content(jsonType, requests.of(reflect.TypeOf(op.in)))}
+		o["requestBody"] = object{"content": content(adminapi.JSONType, requests.of(reflect.TypeOf(op.in)))}
 	}
 	if op.need == public {
 		o["security"] = []object{}

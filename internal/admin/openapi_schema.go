@@ -92,6 +92,10 @@ func (s schemas) define(t reflect.Type) object {
 			schema["format"] = format
 		}
 	}
-	s[t.Name()] = object{"type": "object", "properties": properties}
-	return object{"$ref": "#/components/schemas/" + t.Name()}
+	name := t.Name()
+	if strings.HasSuffix(name, "Body") { // the document spells these in lower camel case
+		name = strings.ToLower(name[:1]) + name[1:]
+	}
+	s[name] = object{"type": "object", "properties": properties}
+	return object{"$ref": "#/components/schemas/" + name}
 }

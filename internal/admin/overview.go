@@ -8,69 +8,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// These are the values of Overview.Health.
-const (
-	HealthOK       = "ok"
-	HealthWarning  = "warning"
-	HealthCritical = "critical"
-)
-
-// Overview is the cluster as one node sees it.
-type Overview struct {
-	// Health is HealthOK, HealthWarning or HealthCritical. Summary gives the reason in one sentence.
-	Health  string `json:"health"`
-	Summary string `json:"summary"`
-	// Current reports that the node follows a leader and keeps up. Otherwise its answers may be out of date.
-	Current bool         `json:"current"`
-	Status  Status       `json:"status"`
-	Nodes   []NodeHealth `json:"nodes"`
-	Totals  Totals       `json:"totals"`
-	// SuspendedRoutes names the suspended routes that the caller may see.
-	SuspendedRoutes []string `json:"suspended_routes,omitempty"`
-	// Attention counts the problems of queues, topics and their schedules in the caller's list of what needs attention.
-	Attention int `json:"attention"`
-	// Refused counts that list's entries about blocked outbox rows, and about clients that stay refused.
-	Refused int `json:"refused"`
-}
-
-// NodeHealth is a member, and whether it serves.
-type NodeHealth struct {
-	Member
-	// Serving reports that the member is up and that the node which answers has a connection to it.
-	Serving bool `json:"serving"`
-}
-
-// Totals are sums over the whole cluster.
-type Totals struct {
-	Queues int `json:"queues"`
-	Topics int `json:"topics"`
-	// TemporaryQueues and TemporaryTopics count those of them that belong to a client's connection.
-	TemporaryQueues int    `json:"temporary_queues"`
-	TemporaryTopics int    `json:"temporary_topics"`
-	Messages        uint64 `json:"messages"`
-	Bytes           uint64 `json:"bytes"`
-	Consumers       int    `json:"consumers"`
-	Connections     uint64 `json:"connections"`
-	// TemporaryConsumers counts the consumers of temporary addresses, such as a library's queue for answers.
-	TemporaryConsumers int `json:"temporary_consumers"`
-	// DeadLetters counts the messages in queues whose names begin with DLQ.
-	DeadLetters uint64 `json:"dead_letters"`
-	// InDeadLetterTargets counts the messages in the other queues to which policies send dead letters.
-	InDeadLetterTargets uint64 `json:"in_dead_letter_targets"`
-	// Prepared counts undecided prepared transactions, and InDoubt those of them that are older than a minute.
-	Prepared int `json:"prepared"`
-	InDoubt  int `json:"in_doubt"`
-}
-
 // InDoubtAfter is the age at which a prepared transaction deserves an operator's attention.
 const InDoubtAfter = time.Minute
 
-func (a *api) totalsOf(v *state.View) (t Totals) {
+func (a *api) totalsOf(v *state.View) (t adminapi.Totals) {
 	now := a.now().UnixMilli()
 	all := v.Queues()
 	for i := range all {
@@ -121,7 +68,7 @@ func (c caller) suspendedRoutes(v *state.View) (names []string) {
 func showOverview(a *api, w http.ResponseWriter, r *http.Request) error {
 	ctx := acceptStale(r.Context())
 	notReady := a.Node.Ready()["replica"]
-	o := Overview{Status: a.Node.Status(), Current: notReady == nil, Nodes: []NodeHealth{}}
+	o := adminapi.Overview{Status: a.Node.Status(), Current: notReady == nil, Nodes: []adminapi.NodeHealth{}}
 	cluster, err := a.Members.Cluster(ctx)
 	if err == nil {
 		o.Totals, err = Ask(ctx, a.Node.ReadStale, a.totalsOf)
@@ -147,23 +94,23 @@ func showOverview(a *api, w http.ResponseWriter, r *http.Request) error {
 		// Up changes through the log, so it is unreliable without a leader. With safety off, only the leader is
 		// marked as up.
 		up := m.Up || !o.Current || o.Status.Safety == "off"
-		o.Nodes = append(o.Nodes, NodeHealth{m, reached && up})
+		o.Nodes = append(o.Nodes, adminapi.NodeHealth{Member: m, Serving: reached && up})
 		o.Totals.Connections += m.Connections
 	}
-	o.Health, o.Summary = o.assess(cmp.Or(notReady, err))
+	o.Health, o.Summary = assess(&o, cmp.Or(notReady, err))
 	return writeJSON(w, http.StatusOK, o)
 }
 
 // assess returns the health and a sentence about the worst problem. notReady is why this node cannot serve, or
 // nil.
-func (o *Overview) assess(notReady error) (health, summary string) {
+func assess(o *adminapi.Overview, notReady error) (health, summary string) {
 	var down []string
 	var behind string
 	voters, serving := 0, 0
 	for _, n := range o.Nodes {
 		if n.Lag != nil && n.Lag.Unknown {
 			behind = fmt.Sprintf("The standby %s has not confirmed a copy of the data yet.", n.Name)
-		} else if n.Lag != nil && n.Lag.Seconds >= StandbyLagLimit.Seconds() {
+		} else if n.Lag != nil && n.Lag.Seconds >= adminapi.StandbyLagLimit.Seconds() {
 			behind = fmt.Sprintf("The standby %s is %.0f s behind.", n.Name, n.Lag.Seconds)
 		}
 		if !n.Serving {
@@ -178,42 +125,42 @@ func (o *Overview) assess(notReady error) (health, summary string) {
 	}
 	switch {
 	case voters > 0 && serving <= voters/2:
-		return HealthCritical, fmt.Sprintf("This node reaches only %d of %d voting nodes, which is no majority: "+
+		return adminapi.HealthCritical, fmt.Sprintf("This node reaches only %d of %d voting nodes, which is no majority: "+
 			"it cannot send or deliver messages.", serving, voters)
 	case notReady != nil && o.Status.Leader == 0 && o.Status.Recovering == "":
-		return HealthCritical, "This node has no leader: it cannot send or deliver messages until a majority elects one."
+		return adminapi.HealthCritical, "This node has no leader: it cannot send or deliver messages until a majority elects one."
 	case notReady != nil:
-		return HealthCritical, "This node cannot serve clients: " + strings.TrimPrefix(notReady.Error(), "oncemq: ") + "."
+		return adminapi.HealthCritical, "This node cannot serve clients: " + strings.TrimPrefix(notReady.Error(), "oncemq: ") + "."
 	case len(down) > 0:
-		return HealthWarning, fmt.Sprintf("%s %s down; the cluster still has a majority and serves clients.",
+		return adminapi.HealthWarning, fmt.Sprintf("%s %s down; the cluster still has a majority and serves clients.",
 			strings.Join(down, " and "), map[bool]string{true: "is", false: "are"}[len(down) == 1])
 	case behind != "":
-		return HealthWarning, behind
+		return adminapi.HealthWarning, behind
 	case len(o.Status.Alarms) > 0:
-		return HealthWarning, "This node has an alarm: " + strings.TrimSuffix(o.Status.Alarms[0], ".") + "."
+		return adminapi.HealthWarning, "This node has an alarm: " + strings.TrimSuffix(o.Status.Alarms[0], ".") + "."
 	case len(o.Status.PeerAlarms) > 0:
-		return HealthWarning, "Another node has an alarm: " + o.Status.PeerAlarms[0] + "."
+		return adminapi.HealthWarning, "Another node has an alarm: " + o.Status.PeerAlarms[0] + "."
 	case o.Attention == 1 && o.Refused == 0:
-		return HealthWarning, "The cluster serves clients, but a queue or topic needs attention."
+		return adminapi.HealthWarning, "The cluster serves clients, but a queue or topic needs attention."
 	case o.Attention > 0:
-		return HealthWarning, fmt.Sprintf("The cluster serves clients, but %d problems with queues or topics need attention.",
+		return adminapi.HealthWarning, fmt.Sprintf("The cluster serves clients, but %d problems with queues or topics need attention.",
 			o.Attention+o.Refused)
 	case o.Refused > 0:
-		return HealthWarning, "The cluster is up, but it keeps refusing some clients or their messages."
+		return adminapi.HealthWarning, "The cluster is up, but it keeps refusing some clients or their messages."
 	case o.Status.Safety == "off":
-		return HealthWarning, "Safety is off: the cluster confirms messages before they are replicated, and can lose them."
+		return adminapi.HealthWarning, "Safety is off: the cluster confirms messages before they are replicated, and can lose them."
 	case len(o.SuspendedRoutes) == 1:
-		return HealthWarning, "Route " + o.SuspendedRoutes[0] + " is suspended, because its owner lacks a permission."
+		return adminapi.HealthWarning, "Route " + o.SuspendedRoutes[0] + " is suspended, because its owner lacks a permission."
 	case len(o.SuspendedRoutes) > 1:
-		return HealthWarning, fmt.Sprintf("Route %s and %d more are suspended, because their owners lack permissions.",
+		return adminapi.HealthWarning, fmt.Sprintf("Route %s and %d more are suspended, because their owners lack permissions.",
 			o.SuspendedRoutes[0], len(o.SuspendedRoutes)-1)
 	case o.Totals.InDoubt == 1:
-		return HealthWarning, "A prepared transaction has waited over a minute for a decision."
+		return adminapi.HealthWarning, "A prepared transaction has waited over a minute for a decision."
 	case o.Totals.InDoubt > 1:
-		return HealthWarning, fmt.Sprintf("%d prepared transactions have waited over a minute for a decision.",
+		return adminapi.HealthWarning, fmt.Sprintf("%d prepared transactions have waited over a minute for a decision.",
 			o.Totals.InDoubt)
 	case len(o.Nodes) == 1:
-		return HealthOK, "The node is up and serving clients; as a single node, it has no replica."
+		return adminapi.HealthOK, "The node is up and serving clients; as a single node, it has no replica."
 	}
-	return HealthOK, fmt.Sprintf("All %d nodes are up, and every message is replicated.", len(o.Nodes))
+	return adminapi.HealthOK, fmt.Sprintf("All %d nodes are up, and every message is replicated.", len(o.Nodes))
 }

@@ -14,10 +14,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
-)
 
-// MaxPage is the maximum number of items in a page of a list.
-const MaxPage = 10_000
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
+)
 
 // writePage responds with a page of all, under key, according to the request's where, search, sort, limit,
 // offset and fields. Items that sort equally are ordered by the field tiebreak, or keep their order if tiebreak
@@ -50,8 +49,8 @@ func pageOf(r *http.Request) (p pageRange, err error) {
 	query := r.URL.Query()
 	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), "1000"))
 	offset, err2 := strconv.Atoi(cmp.Or(query.Get("offset"), "0"))
-	if err != nil || err2 != nil || limit < 1 || limit > MaxPage || offset < 0 {
-		return p, badRequest(fmt.Errorf("limit must be 1 to %d, and offset 0 or more", MaxPage))
+	if err != nil || err2 != nil || limit < 1 || limit > adminapi.MaxPage || offset < 0 {
+		return p, badRequest(fmt.Errorf("limit must be 1 to %d, and offset 0 or more", adminapi.MaxPage))
 	}
 	return pageRange{offset, limit}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"regexp/syntax"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -105,7 +106,7 @@ func listAddresses[T any](a *api, w http.ResponseWriter, r *http.Request, show f
 		where, watchPage = where[1:], (*state.View).WatchLastingPage
 	}
 	routing, onlyKind := map[string]command.Routing{
-		"kind=" + KindQueue: command.Anycast, "kind=" + KindTopic: command.Multicast,
+		"kind=" + adminapi.KindQueue: command.Anycast, "kind=" + adminapi.KindTopic: command.Multicast,
 	}[strings.Join(where, " ")]
 	l := stateList[state.Watched, T]{
 		key: "queues", tiebreak: "name", narrow: byNamePrefix,

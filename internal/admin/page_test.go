@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func TestListsAreFilteredSortedAndPaged(t *testing.T) {
@@ -35,7 +37,7 @@ func TestListsAreFilteredSortedAndPaged(t *testing.T) {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest("GET", "/?"+query, nil)
 		if err := writePage(w, r, "k", "n", []item{{"c", 10}, {"b", 9}, {"a", 10}}); err != nil {
-			writeError(w, StatusOf(err), err)
+			writeError(w, adminapi.StatusOf(err), err)
 		}
 		if got := strings.ReplaceAll(w.Body.String(), `"`, ""); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", query, got)

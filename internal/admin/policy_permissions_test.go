@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
@@ -58,7 +59,7 @@ func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
 		for level, want := range map[uint32]string{command.Level2: tc.level2, command.Level3: tc.level3} {
 			b := newBroker(t, level, tc.grants...)
 			for pattern, settings := range tc.stored {
-				values, err := ParsePolicy(pattern, assignments(t, settings))
+				values, err := adminapi.ParsePolicy(pattern, assignments(t, settings))
 				testkit.Must(t, err)
 				b.must(&command.PolicyPut{Pattern: pattern, Values: values})
 			}
@@ -66,7 +67,7 @@ func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
 			if tc.set == "" {
 				method = http.MethodDelete
 			}
-			status, answer := b.request(method, Path("policies", tc.pattern), assignments(t, tc.set))
+			status, answer := b.request(method, adminapi.Path("policies", tc.pattern), assignments(t, tc.set))
 			if want == ok && status >= 300 || want != ok && (status != http.StatusForbidden || !strings.Contains(answer, want)) {
 				t.Errorf("%s, level %d: %d %s, want refusal %q", tc.name, level, status, answer, want)
 			}
@@ -85,7 +86,7 @@ func TestOnlyAManagerOfTheClusterChangesQueueOf(t *testing.T) {
 			{http.MethodPut, "jobs", "duplicate-ids=5"},
 			{http.MethodDelete, "jobs", ""},
 		} {
-			status, answer := b.request(c.method, Path("policies", c.queue), assignments(t, c.set))
+			status, answer := b.request(c.method, adminapi.Path("policies", c.queue), assignments(t, c.set))
 			if allowed != (status < 300) || !allowed && !strings.Contains(answer, "queue-of decides") {
 				t.Errorf("with manage on %s, %v: %d %s", pattern, c, status, answer)
 			}
@@ -93,9 +94,9 @@ func TestOnlyAManagerOfTheClusterChangesQueueOf(t *testing.T) {
 	}
 }
 
-func assignments(t *testing.T, text string) Settings {
+func assignments(t *testing.T, text string) adminapi.Settings {
 	t.Helper()
-	s, err := ParseAssignments(strings.Fields(text))
+	s, err := adminapi.ParseAssignments(strings.Fields(text))
 	testkit.Must(t, err)
 	return s
 }
@@ -105,7 +106,7 @@ func TestSubscriptionExpiryNeedsThePermissionToDelete(t *testing.T) {
 		command.AllPerms: http.StatusCreated, command.AllPerms &^ command.PermDelete: http.StatusForbidden,
 	} {
 		b := newBroker(t, command.Level8, command.Grant{Pattern: "sales.#", Perms: perms})
-		status, answer := b.request(http.MethodPut, Path("policies", "sales.#"), assignments(t, "subscription-expiry=7d"))
+		status, answer := b.request(http.MethodPut, adminapi.Path("policies", "sales.#"), assignments(t, "subscription-expiry=7d"))
 		if status != want {
 			t.Errorf("with %v: %d %s", perms, status, answer)
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
@@ -114,26 +115,26 @@ func TestSettingsRoundTrip(t *testing.T) {
 		}
 		values = append(values, v)
 	}
-	shown := ShowSettings(values)
+	shown := adminapi.ShowSettings(values)
 	b, err := json.Marshal(shown)
 	testkit.Must(t, err)
 	var args []string
 	for name, v := range shown {
 		args = append(args, fmt.Sprintf("%s=%v", name, v))
 	}
-	body, err := ParseAssignments(args)
+	body, err := adminapi.ParseAssignments(args)
 	testkit.Must(t, err)
-	var read Settings
+	var read adminapi.Settings
 	d := json.NewDecoder(strings.NewReader(string(b)))
 	d.UseNumber()
 	testkit.Must(t, d.Decode(&read))
-	for _, s := range []Settings{read, body} {
-		if got, err := ParseSettings(s); err != nil || !reflect.DeepEqual(got, values) {
+	for _, s := range []adminapi.Settings{read, body} {
+		if got, err := adminapi.ParseSettings(s); err != nil || !reflect.DeepEqual(got, values) {
 			t.Errorf("%v: %+v %v", s, got, err)
 		}
 	}
 	for _, bad := range []string{"max-messages", "max-mesages=5"} {
-		if _, err := ParseAssignments([]string{bad}); !errors.Is(err, ErrSetting) {
+		if _, err := adminapi.ParseAssignments([]string{bad}); !errors.Is(err, adminapi.ErrSetting) {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}

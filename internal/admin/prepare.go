@@ -5,37 +5,17 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// Outcome is the status of a transaction: open, prepared, committed, rolled-back or expired.
-type Outcome struct {
-	ID        string    `json:"id,omitempty"`
-	XID       string    `json:"xid,omitempty"`
-	User      string    `json:"user,omitempty"`
-	State     string    `json:"state"`
-	Reason    string    `json:"reason,omitempty"`
-	DecidedAt time.Time `json:"decided-at,omitzero"`
-	// Why and Retention are sentences for people. Why says that an operator came too late to decide,
-	// or explains the lack of a record, if State is open or
-	// expired. Retention explains how long records are kept, if State is expired.
-	Why       string `json:"why,omitempty"`
-	Retention string `json:"retention,omitempty"`
-}
-
 // OutcomeRetention explains how long the outcome of a transaction is kept.
 const OutcomeRetention = "An outcome is kept until its client confirms that it has learned it, and at most 24 hours " +
 	"after its session has ended. A transaction token keeps its newest 1,000 outcomes until its client closes it, or " +
 	"until 24 hours after its last use."
-
-// WhyOpen is Outcome.Why for the state open.
-const WhyOpen = "The cluster has no record of it yet: it may be open on some node (see oncemq tx open), or may never " +
-	"have begun. To decide it, call Client.Outcome in Go or factory.resolve in JMS, which roll it back unless it has " +
-	"committed or been prepared by then."
 
 // whyNoRecord has the values of Outcome.Why for the state expired.
 var whyNoRecord = map[state.NoRecord]string{
@@ -45,28 +25,6 @@ var whyNoRecord = map[state.NoRecord]string{
 		"or of another cluster.",
 	state.Acknowledged: "Its client has confirmed that it learned the outcome, so look in that application's log.",
 	state.TokenMovedOn: "Its transaction token has been used for a transaction whose number is at least 1,000 higher.",
-}
-
-// Transaction is an item of GET /api/v1/transactions.
-type Transaction struct {
-	// XID is formatted by ShowXID. ID is "token/n", or empty if the transaction has no ID.
-	XID string `json:"xid"`
-	ID  string `json:"id,omitempty"`
-	// User and Client, a container ID, identify the client that prepared the transaction.
-	User   string `json:"user"`
-	Client string `json:"client"`
-	// State is prepared, or committed or rolled-back after a heuristic decision.
-	State      string    `json:"state"`
-	PreparedAt time.Time `json:"prepared-at"`
-	DecidedAt  time.Time `json:"decided-at,omitzero"`
-	// Age is the time since the prepare, in seconds. Heuristic reports that an operator or prepared-timeout has
-	// decided the transaction.
-	Age       int64 `json:"age_s"`
-	Heuristic bool  `json:"heuristic"`
-	// Sends counts, by address, the messages that the transaction will store. Holds counts those that it has
-	// consumed and keeps locked.
-	Sends map[string]int `json:"sends"`
-	Holds map[string]int `json:"holds"`
 }
 
 // hexPrefix starts an XID that is shown in hexadecimal.
@@ -95,13 +53,13 @@ func parseXID(shown string) (xid string, ok bool) {
 }
 
 func (a *api) listTransactions(w http.ResponseWriter, r *http.Request) error {
-	return stateList[state.BranchInfo, Transaction]{
+	return stateList[state.BranchInfo, adminapi.Transaction]{
 		key: "transactions", page: (*state.View).BranchesPage, show: a.showTransaction,
 	}.write(a, w, r)
 }
 
-func (a *api) showTransaction(b *state.BranchInfo) (shown Transaction, address string) {
-	x := Transaction{
+func (a *api) showTransaction(b *state.BranchInfo) (shown adminapi.Transaction, address string) {
+	x := adminapi.Transaction{
 		XID: ShowXID(b.XID), User: b.Principal, Client: b.ContainerID, State: b.Outcome.String(),
 		PreparedAt: apivalue.Time(b.Prepared), DecidedAt: apivalue.Time(b.Decided),
 		Age: max(0, a.now().UnixMilli()-b.Prepared) / 1000, Heuristic: b.Decided != 0, Sends: b.Sends, Holds: b.Holds,
@@ -122,11 +80,11 @@ func (a *api) showOutcome(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	xid, _ := e.Detail.(string)
-	o := Outcome{
+	o := adminapi.Outcome{
 		ID: id.String(), XID: ShowXID(xid), State: e.Outcome.String(), Reason: e.Reason, DecidedAt: apivalue.Time(e.Wall),
 	}
 	if e.Outcome == command.TxOpen {
-		o.Why = WhyOpen
+		o.Why = adminapi.WhyOpen
 	}
 	if e.Outcome == command.TxExpired {
 		why, err := read(a, r, func(v *state.View) state.NoRecord { return v.WhyNoRecord(id) })
@@ -166,11 +124,11 @@ func (a *api) decideTransaction(w http.ResponseWriter, r *http.Request) error {
 		return fail(http.StatusConflict, "it was already decided, and stays "+e.Outcome.String())
 	case action != command.BranchForget && e.Reason != command.ReasonHeuristic:
 		return writeJSON(w, http.StatusOK,
-			Outcome{XID: shown, User: user, State: e.Outcome.String(), Why: "its owner had decided it already"})
+			adminapi.Outcome{XID: shown, User: user, State: e.Outcome.String(), Why: "its owner had decided it already"})
 	default:
 		a.Logger.Warn("an operator decided or forgot a prepared transaction", "event", "audit.heuristic", "user",
 			callerOf(r).name, "action", r.PathValue("action"), "owner", user, "xid", ShowXID(xid), "state",
 			e.Outcome.String())
-		return writeJSON(w, http.StatusOK, Outcome{XID: shown, User: user, State: e.Outcome.String()})
+		return writeJSON(w, http.StatusOK, adminapi.Outcome{XID: shown, User: user, State: e.Outcome.String()})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
@@ -17,60 +18,11 @@ import (
 // Codec converts between stored messages and text, for callers that cannot decode AMQP. Package diagnose implements it.
 type Codec interface {
 	// Describe returns a message with its whole body, which may share memory with m. Other long values are cut short.
-	Describe(queue string, m *Message) MessageDetail
+	Describe(queue string, m *adminapi.Message) adminapi.MessageDetail
 	// Summarize returns a short description, which shares no memory with m.
-	Summarize(queue string, m *Message) MessageSummary
+	Summarize(queue string, m *adminapi.Message) adminapi.MessageSummary
 	// Compose encodes a message. Its errors are the caller's fault.
-	Compose(m *TextMessage) ([]byte, error)
-}
-
-// TextMessage is a message with a text body, as "oncemq msg send" takes it.
-type TextMessage struct {
-	Body string `json:"body"`
-	// ID is random if it is empty.
-	ID            string `json:"id,omitempty"`
-	DuplicateID   string `json:"duplicate_id,omitempty"`
-	CorrelationID string `json:"correlation_id,omitempty"`
-	ReplyTo       string `json:"reply_to,omitempty"`
-	GroupID       string `json:"group_id,omitempty"`
-	// Priority is 0 to 9. Without it, the message has the priority 4.
-	Priority *uint8 `json:"priority,omitempty"`
-	// Properties that look like integers are sent as integers.
-	Properties map[string]string `json:"properties,omitempty"`
-	// TTL and Delay are times such as 30s.
-	TTL   string `json:"ttl,omitempty"`
-	Delay string `json:"delay,omitempty"`
-}
-
-// Previews is a page of a queue's messages. Incarnation and Next are decimal strings, because they need all 64
-// bits.
-type Previews struct {
-	Messages    []MessageSummary `json:"messages"`
-	Incarnation string           `json:"incarnation"`
-	// Next is the parameter after for the following page, or absent at the end of the queue. A page can be short or
-	// empty before the end, because the work for one request is limited.
-	Next string `json:"next,omitempty"`
-	// Hidden reports that records were passed over which the caller may not read.
-	Hidden bool `json:"hidden,omitempty"`
-	// Hint names a likely slip in a selector that has matched nothing.
-	Hint string `json:"hint,omitempty"`
-}
-
-// MessageDetail is one message, with a part of its body.
-type MessageDetail struct {
-	Message     MessageSummary `json:"message"`
-	Incarnation string         `json:"incarnation"`
-	// Headers are the fields of the AMQP header and properties that are set.
-	Headers     map[string]string `json:"headers"`
-	Annotations map[string]string `json:"annotations"`
-	// PropertyTypes has the AMQP type of each property, by which selectors compare it.
-	PropertyTypes map[string]string `json:"property_types,omitempty"`
-	// BodyType is text, binary, none, or value for an AMQP map, list or number, which is shown as JSON.
-	BodyType string `json:"body_type"`
-	// Body has the bytes from BodyOffset on, out of BodyBytes.
-	Body       []byte `json:"body"`
-	BodyOffset uint64 `json:"body_offset"`
-	BodyBytes  uint64 `json:"body_bytes"`
+	Compose(m *adminapi.TextMessage) ([]byte, error)
 }
 
 const (
@@ -92,7 +44,7 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	page, read := Previews{Messages: []MessageSummary{}}, 0
+	page, read := adminapi.Previews{Messages: []adminapi.MessageSummary{}}, 0
 	for range previewSlices {
 		s, err := a.readSlice(r, q)
 		if err != nil {
@@ -100,14 +52,14 @@ func listPreviews(a *api, w http.ResponseWriter, r *http.Request) error {
 		}
 		page.Incarnation = strconv.FormatUint(s.Incarnation, 10)
 		page.Hidden = page.Hidden || s.Hidden
-		for _, m := range s.Messages {
+		for _, m := range s.messages {
 			if uint64(len(page.Messages)) == size || read >= previewBytes {
 				return writeJSON(w, http.StatusOK, page)
 			}
 			page.Next = strconv.FormatUint(m.Position, 10)
 			err = a.withMessage(r.Context(), s.Incarnation, &m, func() error {
 				read += len(m.Encoded)
-				page.Messages = append(page.Messages, a.Codec.Describe(r.PathValue("name"), &m).Message)
+				page.Messages = append(page.Messages, a.Codec.Describe(r.PathValue("name"), &m.Message).Message)
 				return nil
 			})
 			if err != nil && !errors.Is(err, command.ErrNoMessage) {
@@ -143,7 +95,7 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return a.withMessageAt(r, q, position, func(incarnation uint64, m *Message) error {
+	return a.withMessageAt(r, q, position, func(incarnation uint64, m *adminapi.Message) error {
 		d := a.Codec.Describe(r.PathValue("name"), m)
 		d.Incarnation, d.BodyBytes = strconv.FormatUint(incarnation, 10), uint64(len(d.Body))
 		d.BodyOffset = min(offset, d.BodyBytes)
@@ -154,16 +106,16 @@ func showMessage(a *api, w http.ResponseWriter, r *http.Request) error {
 
 // withMessageAt calls fn with the message at a position of the path's address, or fails with status 404.
 func (a *api) withMessageAt(
-	r *http.Request, q sliceQuery, position uint64, fn func(incarnation uint64, m *Message) error,
+	r *http.Request, q sliceQuery, position uint64, fn func(incarnation uint64, m *adminapi.Message) error,
 ) error {
 	name := r.PathValue("name")
 	gone := fmt.Errorf("queue %.300q has no message at position %d: it was consumed, moved or has expired", name, position)
-	found, err := find(a, r, gone, func(v *state.View) (Slice, bool) { return q.messageAt(v, name, position) })
+	found, err := find(a, r, gone, func(v *state.View) (listedSlice, bool) { return q.messageAt(v, name, position) })
 	if err != nil {
 		return err
 	}
-	m := &found.Messages[0]
-	err = a.withMessage(r.Context(), found.Incarnation, m, func() error { return fn(found.Incarnation, m) })
+	m := &found.messages[0]
+	err = a.withMessage(r.Context(), found.Incarnation, m, func() error { return fn(found.Incarnation, &m.Message) })
 	if errors.Is(err, command.ErrNoMessage) {
 		return withStatus(http.StatusNotFound, gone)
 	}
@@ -171,9 +123,9 @@ func (a *api) withMessageAt(
 }
 
 // messageAt returns a slice whose only message is at the position.
-func (q sliceQuery) messageAt(v *state.View, queue string, position uint64) (Slice, bool) {
-	from := sliceQuery{incarnation: q.incarnation, reader: q.reader, subscription: q.subscription, after: Before(position)}
+func (q sliceQuery) messageAt(v *state.View, queue string, position uint64) (listedSlice, bool) {
+	from := sliceQuery{incarnation: q.incarnation, reader: q.reader, subscription: q.subscription, after: adminapi.Before(position)}
 	s, _ := from.read(v, queue)
-	s.Messages = slices.DeleteFunc(s.Messages, func(x Message) bool { return x.Position != position })
-	return s, len(s.Messages) == 1
+	s.messages = slices.DeleteFunc(s.messages, func(x listedMessage) bool { return x.Position != position })
+	return s, len(s.messages) == 1
 }

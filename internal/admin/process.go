@@ -11,42 +11,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/events"
 )
 
 // Process gives access to the node's settings and events. All methods are safe for concurrent use.
 type Process interface {
 	// Settings returns the current settings, in a new slice.
-	Settings() []Setting
+	Settings() []adminapi.Setting
 	// Reload rereads the settings. On error nothing has changed.
-	Reload() (Reloaded, error)
+	Reload() (adminapi.Reloaded, error)
 	// BackedUp records that the node has sent a complete backup, at a time by the cluster's clock.
 	BackedUp(at time.Time)
 	// Events returns the recent events, oldest first, in a new slice.
 	Events() []events.Event
-}
-
-// Setting is one of a node's settings, with the source of its value and whether a reload can change it.
-type Setting struct {
-	Name    string `json:"name"`
-	Value   string `json:"value"`
-	Origin  string `json:"origin"`
-	Reloads bool   `json:"reloads"`
-	// Default is the value that applies if Value is empty, or a description of it.
-	Default string `json:"default,omitempty"`
-}
-
-// Reloaded names the settings that a reload has changed, and those that need a restart.
-type Reloaded struct {
-	Changed []string `json:"changed"`
-	Restart []string `json:"restart"`
-}
-
-// Health is the response of a probe that passes. A probe that fails returns a Problem that names the failed
-// checks.
-type Health struct {
-	Status string   `json:"status"`
-	Checks []string `json:"checks"`
 }
 
 func (a *api) status(w http.ResponseWriter, _ *http.Request) error {
@@ -106,7 +84,7 @@ func writeHealth(w http.ResponseWriter, checks map[string]error) {
 		writeError(w, http.StatusServiceUnavailable, errors.New(strings.Join(failed, "; ")))
 		return
 	}
-	writeAs(w, http.StatusOK, jsonType, encode(Health{"ok", names}))
+	writeAs(w, http.StatusOK, adminapi.JSONType, encode(adminapi.Health{Status: "ok", Checks: names}))
 }
 
 func (a *api) metrics(w http.ResponseWriter, r *http.Request) error {

@@ -7,23 +7,13 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
-// Usage is how much of its limits a user has used. StoredBytes and SendRate, the messages in the last full second, are
-// only measured while the user has that quota.
-type Usage struct {
-	Connections int     `json:"connections"`
-	Queues      int     `json:"queues"`
-	StoredBytes *uint64 `json:"stored-bytes,omitempty"`
-	SendRate    *uint64 `json:"send-rate,omitempty"`
-	// LeftoverBytes is the memory that the user's leftovers take.
-	LeftoverBytes uint64 `json:"leftover-bytes,omitempty"`
-}
-
-func showUsage(u state.Usage, q command.Quotas) Usage {
-	shown := Usage{Connections: u.Connections, Queues: u.Queues, LeftoverBytes: u.LeftoverBytes}
+func showUsage(u state.Usage, q command.Quotas) adminapi.Usage {
+	shown := adminapi.Usage{Connections: u.Connections, Queues: u.Queues, LeftoverBytes: u.LeftoverBytes}
 	if q.StoredBytes != 0 {
 		shown.StoredBytes = &u.StoredBytes
 	}

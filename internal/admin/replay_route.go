@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/replay"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -21,7 +22,7 @@ func replayOperations() []operation {
 			named(command.PermManage), (*api).listReplays, nil, listOf{"replays", replay.Replay{}}, ""),
 		op("replayMessages", "POST /api/v1/queues/{name}/replays",
 			"Begin or continue a replay from history, with lines of progress; also needs browse, and send on the destination",
-			named(command.PermManage), (*api).replay, ReplayRequest{}, linesOf{ReplayReport{}}, ""),
+			named(command.PermManage), (*api).replay, adminapi.ReplayRequest{}, linesOf{adminapi.ReplayReport{}}, ""),
 	}
 }
 
@@ -39,7 +40,7 @@ func (a *api) listReplays(w http.ResponseWriter, r *http.Request) error {
 
 // replay responds with lines of ReplayReport. The replay stops when the request ends.
 func (a *api) replay(w http.ResponseWriter, r *http.Request) error {
-	var body ReplayRequest
+	var body adminapi.ReplayRequest
 	source := r.PathValue("name")
 	r.Body = http.MaxBytesReader(w, r.Body, smallBody)
 	err := bodyOf(r, &body)
@@ -62,7 +63,7 @@ func (a *api) replay(w http.ResponseWriter, r *http.Request) error {
 	})
 	if err == nil && request.DryRun {
 		zone := time.FixedZone("", int(request.UTCOffsetSeconds))
-		unread := func(queue string) string { return UnreadWarning(r.Context(), onBehalfOf(r, a.routes), queue) }
+		unread := func(queue string) string { return adminapi.UnreadWarning(r.Context(), onBehalfOf(r, a.routes), queue) }
 		report.Advise(source, &request, zone, unread)
 	}
 	return x.finish(report, err)
@@ -93,7 +94,7 @@ func (x *replayCall) Reauthorize(to string) (quotaUser string, err error) {
 	if who.name == "" || !who.permit.Allows(command.PermManage, x.source) ||
 		!who.permit.Allows(command.PermBrowse, x.source) || !who.permit.Allows(command.PermSend, to) {
 		text := fmt.Sprintf("user %s has lost its login, or a permission that the replay needs", callerOf(x.r).name)
-		return "", &StatusError{Code: http.StatusForbidden, Text: text}
+		return "", &adminapi.StatusError{Code: http.StatusForbidden, Text: text}
 	}
 	return who.withQuotas(), nil
 }
@@ -107,11 +108,11 @@ func (x *replayCall) Audit(what string, r replay.Replay) {
 }
 
 func (x *replayCall) Progress(report replay.Report) error {
-	return x.writeLine(&ReplayReport{Report: report})
+	return x.writeLine(&adminapi.ReplayReport{Report: report})
 }
 
-func (x *replayCall) writeLine(line *ReplayReport) error {
-	x.w.Header().Set("Content-Type", linesType)
+func (x *replayCall) writeLine(line *adminapi.ReplayReport) error {
+	x.w.Header().Set("Content-Type", adminapi.LinesType)
 	x.streaming = true
 	out := &deadlineWriter{w: x.w, control: http.NewResponseController(x.w)}
 	if _, err := out.Write(append(encode(line), '\n')); err != nil {
@@ -122,27 +123,27 @@ func (x *replayCall) writeLine(line *ReplayReport) error {
 
 // finish writes the last line, or returns the error if no line has been written.
 func (x *replayCall) finish(report replay.Report, err error) error {
-	line := &ReplayReport{Report: report, Last: true}
+	line := &adminapi.ReplayReport{Report: report, Last: true}
 	if err != nil {
 		failed := replayFailure(err)
 		if !x.streaming {
 			return failed
 		}
-		line.Problem = &Problem{http.StatusText(failed.Code), failed.Code, failed.Text}
+		line.Problem = &adminapi.Problem{Title: http.StatusText(failed.Code), Status: failed.Code, Detail: failed.Text}
 	}
 	_ = x.writeLine(line) // an error means that the client has gone
 	return nil
 }
 
-func replayFailure(err error) *StatusError {
-	if failed, ok := errors.AsType[*StatusError](err); ok {
+func replayFailure(err error) *adminapi.StatusError {
+	if failed, ok := errors.AsType[*adminapi.StatusError](err); ok {
 		return failed
 	}
 	if refused, ok := errors.AsType[*replay.RefusedError](err); ok {
-		return &StatusError{Code: refusalStatus(refused.Refusal), Text: refused.Error()}
+		return &adminapi.StatusError{Code: refusalStatus(refused.Refusal), Text: refused.Error()}
 	}
 	if errors.Is(err, replay.ErrEmptying) {
-		return &StatusError{Code: http.StatusServiceUnavailable, Text: err.Error()}
+		return &adminapi.StatusError{Code: http.StatusServiceUnavailable, Text: err.Error()}
 	}
-	return &StatusError{Code: http.StatusServiceUnavailable, Text: err.Error() + "; " + adviseRetry}
+	return &adminapi.StatusError{Code: http.StatusServiceUnavailable, Text: err.Error() + "; " + adviseRetry}
 }

@@ -8,36 +8,8 @@ import (
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
-
-const (
-	jsonType    = "application/json"
-	linesType   = "application/x-ndjson"
-	problemType = "application/problem+json"
-)
-
-// Problem is the body of every error (RFC 9457).
-type Problem struct {
-	Title  string `json:"title"`
-	Status int    `json:"status"`
-	// Detail explains what happened and what to do next.
-	Detail string `json:"detail"`
-}
-
-// Done is the response to a change.
-type Done struct {
-	Name string `json:"name"`
-	// Existed reports that the object already existed. For a sent message, it reports a duplicate.
-	Existed bool `json:"existed"`
-	// DeadLetter is the reason for which a sent message has become a dead letter at once, if it has.
-	DeadLetter string `json:"dead_letter,omitempty"`
-	// Unmatched reports that a sent message matches no subscription of its topic. A route or a wildcard may take it.
-	Unmatched bool `json:"unmatched,omitempty"`
-	// Removed counts the messages or duplicate IDs that were removed.
-	Removed uint64 `json:"removed"`
-	// MadePermanent reports that the queue is no longer deleted when it lacks consumers.
-	MadePermanent bool `json:"made_permanent,omitempty"`
-}
 
 func writeAs(w http.ResponseWriter, code int, media string, body []byte) {
 	w.Header().Set("Content-Type", media)
@@ -53,19 +25,21 @@ func encode(v any) []byte {
 
 // writeJSON always returns nil, so that a handler can end with it.
 func writeJSON(w http.ResponseWriter, code int, v any) error {
-	writeAs(w, code, jsonType, encode(v))
+	writeAs(w, code, adminapi.JSONType, encode(v))
 	return nil
 }
 
 // withStatus gives a handler's error the HTTP status of its response. An error without one gets 503.
-func withStatus(code int, err error) error { return &StatusError{Code: code, Text: err.Error()} }
+func withStatus(code int, err error) error {
+	return &adminapi.StatusError{Code: code, Text: err.Error()}
+}
 
 func badRequest(err error) error { return withStatus(http.StatusBadRequest, err) }
 
 func unavailable(err error) error { return withStatus(http.StatusServiceUnavailable, err) }
 
 func writeError(w http.ResponseWriter, code int, err error) {
-	writeAs(w, code, problemType, encode(Problem{http.StatusText(code), code, err.Error()}))
+	writeAs(w, code, adminapi.ProblemType, encode(adminapi.Problem{Title: http.StatusText(code), Status: code, Detail: err.Error()}))
 }
 
 // putStatus returns the status of a successful PUT.
@@ -87,7 +61,7 @@ func writeTagged(w http.ResponseWriter, r *http.Request, v any) error {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
-	writeAs(w, http.StatusOK, jsonType, body)
+	writeAs(w, http.StatusOK, adminapi.JSONType, body)
 	return nil
 }
 

@@ -7,78 +7,13 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
 )
-
-// WaitingRetry is a failing message: one that has failed, or whose consumer has named a time for it.
-type WaitingRetry struct {
-	// ID is its position. In a topic, the ID of its subscription and a colon come first.
-	ID           string `json:"id"`
-	Subscription string `json:"subscription"`
-	// Group is its group ID, or empty. HoldsGroup is true if the later messages of that group wait for it.
-	Group      string `json:"group"`
-	HoldsGroup bool   `json:"holds_group"`
-	// HoldsAll is true if its queue or subscription is exclusive, and delivers nothing until this retry is due.
-	HoldsAll bool `json:"holds_all"`
-	// Age is the time since it was stored, in seconds.
-	Age       uint64 `json:"age_s"`
-	Attempts  uint32 `json:"attempts"`
-	Failures  uint32 `json:"failures"`
-	LastError string `json:"last_error"`
-	// NextAttempt is the present time unless State is RetryDelayed, and means nothing for RetryOnHold.
-	NextAttempt time.Time `json:"next_attempt"`
-	// State is one of the constants below. Nodes up to v0.9.0 leave it out, and list only delayed messages.
-	State string `json:"state,omitempty"`
-}
-
-// The states of a WaitingRetry.
-const (
-	RetryDelayed  = "delayed"   // in back-off
-	RetryDue      = "due"       // waits for a consumer
-	RetryInFlight = "in-flight" // a consumer holds it
-	RetryOnHold   = "on-hold"   // waits for an operator
-)
-
-// WaitingRetries describes how retries and groups hold up an address.
-type WaitingRetries struct {
-	// Failing counts the failing messages, Total those in back-off, and OnHold those that wait for an operator.
-	Failing uint64 `json:"failing"`
-	OnHold  uint64 `json:"on_hold,omitempty"`
-	Total   uint64 `json:"total"`
-	// Retries has a page of the failing messages in delivery order. It is empty unless the caller may browse the address.
-	Retries []WaitingRetry `json:"retries"`
-	// Next is set if more may follow. It is the parameter after of the next page.
-	Next string `json:"next,omitempty"`
-	// The other fields are those of [state.GroupsInfo].
-	Serial        bool `json:"serial_groups_wait"`
-	Halted        bool `json:"waits_for_retry"`
-	Sticky        bool `json:"sticky_groups_wait"`
-	AtMemoryLimit bool `json:"at_memory_limit"`
-}
-
-// RetryNow ends the wait of messages.
-type RetryNow struct {
-	// ID is that of one WaitingRetry, or empty for all.
-	ID string `json:"id,omitempty"`
-	// DeadLetter makes the message a dead letter instead. It needs an ID.
-	DeadLetter bool `json:"dead_letter,omitempty"`
-	// Body replaces the text or bytes of the message, which must be on hold. It needs an ID, and has up to 512 KiB.
-	Body []byte `json:"body,omitzero"`
-	// After is the Next of an earlier result.
-	After string `json:"after,omitempty"`
-}
-
-// RetriedNow is the result of RetryNow.
-type RetriedNow struct {
-	Messages uint64 `json:"messages"`
-	// Next is set if more messages may wait.
-	Next string `json:"next,omitempty"`
-}
 
 // retriesPerPage limits the reads from disk of one request, during which no entry is applied.
 const retriesPerPage = 20
@@ -132,10 +67,10 @@ func listRetries(a *api, w http.ResponseWriter, r *http.Request) error {
 	if callerOf(r).mayBrowse(name) {
 		limit = retriesPerPage
 	}
-	page, err := read(a, r, func(v *state.View) WaitingRetries {
+	page, err := read(a, r, func(v *state.View) adminapi.WaitingRetries {
 		groups, now := v.Retries(name).Groups(), a.now().UnixMilli()
-		show := func(x *state.RetryInfo) WaitingRetry { return showRetry(x, now) }
-		return WaitingRetries{
+		show := func(x *state.RetryInfo) adminapi.WaitingRetry { return showRetry(x, now) }
+		return adminapi.WaitingRetries{
 			Failing: groups.Failing, Total: groups.Retrying, OnHold: groups.OnHold,
 			Serial: groups.Serial, Halted: groups.Halted, Sticky: groups.Sticky, AtMemoryLimit: groups.AtMemoryLimit,
 			Retries: showAll(describe(v.Retries(name), after, limit, now), show),
@@ -151,26 +86,26 @@ func listRetries(a *api, w http.ResponseWriter, r *http.Request) error {
 }
 
 // showRetry takes the wall-clock time in ms.
-func showRetry(x *state.RetryInfo, now int64) WaitingRetry {
-	shown := WaitingRetry{
+func showRetry(x *state.RetryInfo, now int64) adminapi.WaitingRetry {
+	shown := adminapi.WaitingRetry{
 		ID: showRetryID(x.RetryPlace), Subscription: x.SubscriptionName,
 		Group: x.Group, HoldsGroup: x.HoldsGroup, HoldsAll: x.HoldsAll,
 		Age: x.Age, Attempts: x.Attempts, Failures: x.Failures, LastError: x.LastError,
-		NextAttempt: apivalue.Time(cmp.Or(x.Due, now)), State: RetryDue,
+		NextAttempt: apivalue.Time(cmp.Or(x.Due, now)), State: adminapi.RetryDue,
 	}
 	switch {
 	case x.InFlight:
-		shown.State = RetryInFlight
+		shown.State = adminapi.RetryInFlight
 	case x.OnHold:
-		shown.State = RetryOnHold
+		shown.State = adminapi.RetryOnHold
 	case x.Due != 0:
-		shown.State = RetryDelayed
+		shown.State = adminapi.RetryDelayed
 	}
 	return shown
 }
 
 func retryNow(a *api, w http.ResponseWriter, r *http.Request) error {
-	var body RetryNow
+	var body adminapi.RetryNow
 	if err := bodyOf(r, &body); err != nil {
 		return badRequest(err)
 	}
@@ -194,7 +129,7 @@ func retryNow(a *api, w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, http.StatusOK, done)
 }
 
-func endOneBackoff(a *api, r *http.Request, body RetryNow) (done RetriedNow, err error) {
+func endOneBackoff(a *api, r *http.Request, body adminapi.RetryNow) (done adminapi.RetriedNow, err error) {
 	name := r.PathValue("name")
 	place, err := parseRetryID(body.ID)
 	if err == nil && body.DeadLetter {
@@ -222,11 +157,11 @@ func endOneBackoff(a *api, r *http.Request, body RetryNow) (done RetriedNow, err
 	} else if err == nil && body.Body != nil {
 		a.logCorrection(r, body.ID, name)
 	}
-	return RetriedNow{Messages: e.Number}, err
+	return adminapi.RetriedNow{Messages: e.Number}, err
 }
 
 // whyNotWaiting returns the error for a message that BackoffEnd has skipped.
-func (a *api) whyNotWaiting(r *http.Request, body RetryNow) error {
+func (a *api) whyNotWaiting(r *http.Request, body adminapi.RetryNow) error {
 	if body.Body != nil {
 		return fmt.Errorf("message %s of %.300q is not on hold, so it was not corrected", body.ID, r.PathValue("name"))
 	}
@@ -242,7 +177,7 @@ func (a *api) whyNotWaiting(r *http.Request, body RetryNow) error {
 }
 
 // endBackoffs makes as many messages due as one command can name.
-func endBackoffs(a *api, r *http.Request, body RetryNow) (done RetriedNow, err error) {
+func endBackoffs(a *api, r *http.Request, body adminapi.RetryNow) (done adminapi.RetriedNow, err error) {
 	if body.DeadLetter || body.Body != nil {
 		return done, badRequest(errors.New("dead_letter and body need the id of one message"))
 	}

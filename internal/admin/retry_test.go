@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
 )
@@ -46,7 +47,7 @@ func TestDeadLetteringARetryNeedsManageAndConsume(t *testing.T) {
 		command.PermManage | command.PermConsume: http.StatusOK,
 	} {
 		b := brokerWithRetry(t, perms)
-		status, answer := b.request(http.MethodPost, "/api/v1/queues/q/retries", RetryNow{ID: "1", DeadLetter: true})
+		status, answer := b.request(http.MethodPost, "/api/v1/queues/q/retries", adminapi.RetryNow{ID: "1", DeadLetter: true})
 		if status != want {
 			t.Errorf("with %q, the answer is %d: %s", perms, status, answer)
 		}
@@ -54,12 +55,12 @@ func TestDeadLetteringARetryNeedsManageAndConsume(t *testing.T) {
 }
 
 func TestOnlySettingsThatOverrideRetryForAreAWarning(t *testing.T) {
-	retryFor := Policy{Pattern: "orders.*", Settings: Settings{"retry-for": 5000}}
+	retryFor := adminapi.Policy{Pattern: "orders.*", Settings: adminapi.Settings{"retry-for": 5000}}
 	for pattern, want := range map[string]int{"#": 0, "jobs.eu": 0, "orders.eu": 1} {
-		limit := Policy{Pattern: pattern, Settings: Settings{"max-failures": 7}}
-		all := []Policy{retryFor, limit}
+		limit := adminapi.Policy{Pattern: pattern, Settings: adminapi.Settings{"max-failures": 7}}
+		all := []adminapi.Policy{retryFor, limit}
 		for _, changed := range all {
-			if got := RetryWarnings(changed, all); len(got) != want {
+			if got := adminapi.RetryWarnings(changed, all); len(got) != want {
 				t.Errorf("setting %q beside %q warns %q", changed.Pattern, pattern, got)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -26,18 +27,18 @@ func TestRouteChangesStayWithinTheAuthorsRights(t *testing.T) {
 		body         any
 		want         int
 	}{
-		{http.MethodPut, "new", RouteSpec{From: "readable", To: "own.b"}, http.StatusForbidden},
-		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "foreign", Copy: true}, http.StatusForbidden},
-		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "own.b"}, http.StatusCreated}, // audit still gets its copies
-		{http.MethodPut, "new", RouteSpec{From: "own.a", To: "readable", Copy: true, Owner: "other"}, http.StatusOK},
-		{http.MethodPut, "audit", RouteSpec{From: "own.a", To: "own.b"}, http.StatusForbidden},
+		{http.MethodPut, "new", adminapi.RouteSpec{From: "readable", To: "own.b"}, http.StatusForbidden},
+		{http.MethodPut, "new", adminapi.RouteSpec{From: "own.a", To: "foreign", Copy: true}, http.StatusForbidden},
+		{http.MethodPut, "new", adminapi.RouteSpec{From: "own.a", To: "own.b"}, http.StatusCreated}, // audit still gets its copies
+		{http.MethodPut, "new", adminapi.RouteSpec{From: "own.a", To: "readable", Copy: true, Owner: "other"}, http.StatusOK},
+		{http.MethodPut, "audit", adminapi.RouteSpec{From: "own.a", To: "own.b"}, http.StatusForbidden},
 		{http.MethodDelete, "audit", nil, http.StatusForbidden},
 		{http.MethodGet, "audit", nil, http.StatusOK},
 		{http.MethodGet, "unrelated", nil, http.StatusNotFound},
 		{http.MethodDelete, "unrelated", nil, http.StatusForbidden},
 		{http.MethodDelete, "inbound", nil, http.StatusOK},
 	} {
-		if status, answer := b.request(c.method, Path("routes", c.name), c.body); status != c.want {
+		if status, answer := b.request(c.method, adminapi.Path("routes", c.name), c.body); status != c.want {
 			t.Errorf("%+v: %d %s", c, status, answer)
 		}
 	}
@@ -48,13 +49,13 @@ func TestRouteChangesStayWithinTheAuthorsRights(t *testing.T) {
 
 func TestAddressIsNotCreatedIfItsFirstRoutesAreForbiddenOrInvalid(t *testing.T) {
 	b := newBroker(t, command.Level, command.Grant{Pattern: "own.#", Perms: command.AllPerms})
-	path := Path("queues", "own.new")
-	for spec, want := range map[RouteSpec]int{
+	path := adminapi.Path("queues", "own.new")
+	for spec, want := range map[adminapi.RouteSpec]int{
 		{From: "own.new", To: "foreign"}: http.StatusForbidden,
 		{From: "own.a", To: "own.b"}:     http.StatusBadRequest,
 		{From: "own.new"}:                http.StatusBadRequest,
 	} {
-		body := FirstRoutes{Routes: map[string]RouteSpec{"r": spec}}
+		body := adminapi.FirstRoutes{Routes: map[string]adminapi.RouteSpec{"r": spec}}
 		if status, answer := b.request(http.MethodPut, path+"?routes=true", body); status != want {
 			t.Errorf("%+v: %d %s", spec, status, answer)
 		}

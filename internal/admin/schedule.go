@@ -5,132 +5,42 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/schedule"
 )
-
-// ScheduleSpec is the definition of a schedule, which GET and PUT /api/v1/schedules/NAME exchange. It leaves out the
-// runs, so its ETag changes only if somebody changes the schedule.
-type ScheduleSpec struct {
-	// To names a queue or topic that exists.
-	To string `json:"to"`
-	// Cron has the fields minute, hour, day, month and weekday. Zone is a name such as Europe/Berlin, by default UTC.
-	Cron string `json:"cron"`
-	Zone string `json:"zone,omitempty"`
-	// Body is {} by default.
-	Body string `json:"body,omitempty"`
-	// Properties that look like integers are sent as integers.
-	Properties map[string]string `json:"properties,omitempty"`
-	// Owner is the user whose permission the schedule depends on, or empty for a schedule of the cluster. A caller that
-	// may not manage the cluster always becomes the owner.
-	Owner string `json:"owner,omitempty"`
-}
-
-// Schedule is an item of GET /api/v1/schedules.
-type Schedule struct {
-	Name string `json:"name"`
-	ScheduleSpec
-	// State is active, paused, suspended or blocked. In the last two it cannot send, and Cause says why.
-	State string `json:"state"`
-	Cause string `json:"cause,omitempty"`
-	// Unsent counts the due times that wait for their message.
-	Unsent uint64 `json:"unsent"`
-	// LastRun is when it last sent a message. NextRun is its next due time, unless it is paused.
-	LastRun time.Time `json:"last_run,omitzero"`
-	NextRun time.Time `json:"next_run,omitzero"`
-	// Messages counts the messages that it has sent.
-	Messages uint64 `json:"messages"`
-}
-
-// StoredSchedule answers PUT /api/v1/schedules/NAME.
-type StoredSchedule struct {
-	Name    string `json:"name"`
-	Existed bool   `json:"existed"`
-	// Next has the next three due times, with the offsets of the schedule's zone.
-	Next []time.Time `json:"next"`
-}
-
-// ScheduleRun answers POST /api/v1/schedules/NAME/run.
-type ScheduleRun struct {
-	Name string `json:"name"`
-	// ID is that of the message that was sent.
-	ID string `json:"id"`
-}
-
-// Parse checks everything that needs no cluster, fills in the defaults, and returns the command that stores the
-// schedule.
-func (s ScheduleSpec) Parse(name string) (*command.SchedulePut, error) {
-	want := command.Schedule{
-		Name: name, To: s.To, Owner: s.Owner, Body: cmp.Or(s.Body, "{}"),
-		Cron: strings.Join(strings.Fields(input.Clean(s.Cron)), " "), Zone: cmp.Or(input.Trim(s.Zone), "UTC"),
-	}
-	for _, key := range slices.Sorted(maps.Keys(s.Properties)) {
-		want.Properties = append(want.Properties, [2]string{key, s.Properties[key]})
-	}
-	switch {
-	case !apivalue.IsName(name):
-		return nil, errors.New("a schedule's name has 1 to 100 letters, digits, dots, hyphens and underscores")
-	case want.To == "" || want.Cron == "":
-		return nil, errors.New("a schedule needs both to and cron")
-	}
-	_, err := schedule.Parse(want.Cron, want.Zone)
-	if err = cmp.Or(err, CheckNoPrefix(s.To), schedule.CheckMessage(&want)); err != nil {
-		return nil, err
-	}
-	if refused := state.CheckSchedule(&want); refused != nil {
-		return nil, errors.New(refused.Description)
-	}
-	if err := checkOwner(s.Owner); err != nil {
-		return nil, err
-	}
-	return &command.SchedulePut{Schedule: want}, nil
-}
-
-// ShowSchedule returns a schedule's definition as the API shows it.
-func ShowSchedule(s *command.Schedule) ScheduleSpec {
-	spec := ScheduleSpec{
-		To: s.To, Cron: s.Cron, Zone: s.Zone, Body: s.Body, Owner: s.Owner, Properties: map[string]string{},
-	}
-	for _, p := range s.Properties {
-		spec.Properties[p[0]] = p[1]
-	}
-	return spec
-}
 
 func scheduleOperations() []operation {
 	managesAny := need{command.PermManage, toEach}
 	return []operation{
 		op("listSchedules", "GET /api/v1/schedules", "List schedules, with their last and next runs",
-			viewEach, (*api).listSchedules, nil, listOf{"schedules", Schedule{}}, ""),
+			viewEach, (*api).listSchedules, nil, listOf{"schedules", adminapi.Schedule{}}, ""),
 		op("getSchedule", "GET /api/v1/schedules/{schedule}", "Read a schedule's definition",
-			viewEach, (*api).readSchedule, nil, ScheduleSpec{}, ""),
+			viewEach, (*api).readSchedule, nil, adminapi.ScheduleSpec{}, ""),
 		op("putSchedule", "PUT /api/v1/schedules/{schedule}",
 			"Create or replace a schedule; honours If-Match and If-None-Match",
-			managesAny, (*api).putSchedule, ScheduleSpec{}, StoredSchedule{}, ""),
+			managesAny, (*api).putSchedule, adminapi.ScheduleSpec{}, adminapi.StoredSchedule{}, ""),
 		op("deleteSchedule", "DELETE /api/v1/schedules/{schedule}", "Remove a schedule",
-			managesAny, changeSchedule(command.ScheduleDelete), nil, Done{}, ""),
+			managesAny, changeSchedule(command.ScheduleDelete), nil, adminapi.Done{}, ""),
 		op("pauseSchedule", "PUT /api/v1/schedules/{schedule}/pause", "Pause a schedule",
-			managesAny, changeSchedule(command.SchedulePause), nil, Done{}, ""),
+			managesAny, changeSchedule(command.SchedulePause), nil, adminapi.Done{}, ""),
 		op("resumeSchedule", "DELETE /api/v1/schedules/{schedule}/pause", "Resume a schedule",
-			managesAny, changeSchedule(command.ScheduleResume), nil, Done{}, ""),
+			managesAny, changeSchedule(command.ScheduleResume), nil, adminapi.Done{}, ""),
 		op("runSchedule", "POST /api/v1/schedules/{schedule}/run",
 			"Send a schedule's message now, with an ID of its own; also needs send on its address",
-			managesAny, (*api).runSchedule, nil, ScheduleRun{}, ""),
+			managesAny, (*api).runSchedule, nil, adminapi.ScheduleRun{}, ""),
 	}
 }
 
-func showSchedule(s *state.ScheduleInfo) (shown Schedule, address string) {
-	shown = Schedule{
-		Name: s.Name, ScheduleSpec: ShowSchedule(&s.Schedule), State: "active", Cause: s.Cause(), Unsent: s.Unsent,
+func showSchedule(s *state.ScheduleInfo) (shown adminapi.Schedule, address string) {
+	shown = adminapi.Schedule{
+		Name: s.Name, ScheduleSpec: adminapi.ShowSchedule(&s.Schedule), State: "active", Cause: s.Cause(), Unsent: s.Unsent,
 		LastRun: apivalue.Time(s.LastRun), Messages: s.Messages,
 	}
 	switch {
@@ -176,7 +86,7 @@ func narrowSchedules(where string) func(*state.View, int64) []state.ScheduleInfo
 }
 
 func (a *api) listSchedules(w http.ResponseWriter, r *http.Request) error {
-	return stateList[state.ScheduleInfo, Schedule]{
+	return stateList[state.ScheduleInfo, adminapi.Schedule]{
 		key: "schedules", tiebreak: "name", page: (*state.View).SchedulesPage, narrow: narrowSchedules,
 		show: showSchedule,
 	}.write(a, w, r)
@@ -197,11 +107,11 @@ func (a *api) readSchedule(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeTagged(w, r, ShowSchedule(&s.Schedule))
+	return writeTagged(w, r, adminapi.ShowSchedule(&s.Schedule))
 }
 
 func (a *api) putSchedule(w http.ResponseWriter, r *http.Request) error {
-	var want ScheduleSpec
+	var want adminapi.ScheduleSpec
 	err := bodyOf(r, &want)
 	put, invalid := want.Parse(r.PathValue("schedule"))
 	if err = cmp.Or(err, invalid); err != nil {
@@ -213,14 +123,14 @@ func (a *api) putSchedule(w http.ResponseWriter, r *http.Request) error {
 	put.OnlyNew = takeOnlyNew(r)
 	e, err := a.changeIfMatch(r, put, &put.Expects, func(v *state.View) (definition, bool) {
 		s, ok := v.Schedule(put.Schedule.Name)
-		return definition{ShowSchedule(&s.Schedule), s.Fingerprint()}, ok && callerOf(r).canView(s.To)
+		return definition{adminapi.ShowSchedule(&s.Schedule), s.Fingerprint()}, ok && callerOf(r).canView(s.To)
 	})
 	if e.Refusal != nil && e.Refusal.Condition == command.CondPrecondition {
 		return withStatus(http.StatusPreconditionFailed, errors.New(e.Refusal.Description))
 	} else if err != nil {
 		return err
 	}
-	return writeJSON(w, putStatus(e.Existed), StoredSchedule{
+	return writeJSON(w, putStatus(e.Existed), adminapi.StoredSchedule{
 		Name: put.Schedule.Name, Existed: e.Existed, Next: nextTimes(&put.Schedule, e.Wall, 3),
 	})
 }
@@ -244,7 +154,7 @@ func changeSchedule(action command.ScheduleAction) handler {
 		if _, err := a.change(r, c); err != nil {
 			return err
 		}
-		return writeJSON(w, http.StatusOK, Done{Name: c.Name, Existed: true})
+		return writeJSON(w, http.StatusOK, adminapi.Done{Name: c.Name, Existed: true})
 	}
 }
 
@@ -263,5 +173,5 @@ func (a *api) runSchedule(w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(e, err, adviseCheck); err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, ScheduleRun{Name: s.Name, ID: id})
+	return writeJSON(w, http.StatusOK, adminapi.ScheduleRun{Name: s.Name, ID: id})
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -21,7 +22,9 @@ func TestSchedulesStayWithinTheirUsersPermissions(t *testing.T) {
 			&command.SchedulePut{Schedule: command.Schedule{Name: queue, To: queue, Cron: "@daily", Owner: "other"}})
 	}
 	b.must(&command.SchedulePut{Schedule: command.Schedule{Name: "clusters", To: "own", Cron: "@daily"}})
-	to := func(queue string) ScheduleSpec { return ScheduleSpec{To: queue, Cron: "@daily", Owner: "other"} }
+	to := func(queue string) adminapi.ScheduleSpec {
+		return adminapi.ScheduleSpec{To: queue, Cron: "@daily", Owner: "other"}
+	}
 	for _, c := range []struct {
 		request string
 		body    any
@@ -45,7 +48,7 @@ func TestSchedulesStayWithinTheirUsersPermissions(t *testing.T) {
 		{"DELETE own", nil, http.StatusOK},
 	} {
 		words := strings.Fields(c.request)
-		status, answer := b.request(words[0], Path(append([]string{"schedules"}, words[1:]...)...), c.body)
+		status, answer := b.request(words[0], adminapi.Path(append([]string{"schedules"}, words[1:]...)...), c.body)
 		if status != c.status {
 			t.Errorf("%s %+v: %d %s, want %d", c.request, c.body, status, answer, c.status)
 		}
@@ -53,7 +56,7 @@ func TestSchedulesStayWithinTheirUsersPermissions(t *testing.T) {
 	if s, _ := b.Machine.Schedule("new"); s.Owner != "team" || s.Messages != 1 {
 		t.Errorf("the user's schedule is %+v", s)
 	}
-	if _, list := b.request(http.MethodGet, Path("schedules"), nil); strings.Contains(list, "secret") {
+	if _, list := b.request(http.MethodGet, adminapi.Path("schedules"), nil); strings.Contains(list, "secret") {
 		t.Errorf("the list is %s", list)
 	}
 }

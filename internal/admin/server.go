@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
@@ -67,9 +68,9 @@ type Config struct {
 	// first effect.
 	RequestTogether func(context.Context, ...command.Command) (command.Effect, error)
 	// Resources measures this node's memory and disk.
-	Resources func() Resources
+	Resources func() adminapi.Resources
 	// Inspect is Resources with an [Inspection].
-	Inspect func(context.Context) Resources
+	Inspect func(context.Context) adminapi.Resources
 	// WrongPort is the listeners' [sniff.Port.Refused]. It may be nil.
 	WrongPort func(client net.Addr, text string)
 	// PeerActivity asks another member for one of its lists, as [EncodeActivity] encodes them.
@@ -155,7 +156,9 @@ func Listen(cfg Config) (*Server, error) {
 func (s *Server) Addr() net.Addr { return s.listeners[0].Addr() }
 
 // Client returns a client without credentials, whose requests reach this server without a socket.
-func (s *Server) Client() Client { return onBehalfOf(&http.Request{Host: "localhost"}, s.routes) }
+func (s *Server) Client() adminapi.Client {
+	return onBehalfOf(&http.Request{Host: "localhost"}, s.routes)
+}
 
 // AddrTLS returns the address of the TLS listener, or Addr if there is none.
 func (s *Server) AddrTLS() net.Addr { return s.listeners[len(s.listeners)-1].Addr() }

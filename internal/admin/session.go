@@ -10,37 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
-
-// Login is the body of POST /api/v1/session: a user and its password, a token, or the code of a single sign-on
-// with the redirect and the verifier from its start.
-type Login struct {
-	User     string `json:"user,omitempty"`
-	Password string `json:"password,omitempty"`
-	Token    string `json:"token,omitempty"`
-	Code     string `json:"code,omitempty"`
-	Verifier string `json:"verifier,omitempty"`
-	Redirect string `json:"redirect,omitempty"`
-}
-
-// Identity describes the caller. User is empty if the caller has not logged in.
-type Identity struct {
-	User string `json:"user"`
-	// Dev reports that the node requires no authentication.
-	Dev bool `json:"dev"`
-	// SignOn reports that the node offers single sign-on.
-	SignOn bool `json:"sign_on,omitempty"`
-	// ClusterPermissions are the caller's permissions on $cluster, Permissions those on the address that the
-	// request names, and AnyPermissions those that it has on at least one address.
-	ClusterPermissions []string `json:"cluster_permissions"`
-	Permissions        []string `json:"permissions"`
-	AnyPermissions     []string `json:"any_permissions"`
-	// CSRF is only in the answer to a login. Every later request must have it in the header X-Oncemq-Csrf.
-	CSRF string `json:"csrf,omitempty"`
-}
 
 var (
 	errWrongLogin = errors.New("wrong user name or password")
@@ -49,7 +23,7 @@ var (
 
 // passwordCredentials verifies a password. Without a leader it uses this replica's copy of the user, so that an
 // operator can log in during an outage. Anything but viewing is verified again after a read barrier.
-func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, error) {
+func (a *api) passwordCredentials(r *http.Request, login adminapi.Login) (credentials, error) {
 	name, err := auth.Name(login.User)
 	if err != nil {
 		return credentials{}, errWrongLogin
@@ -79,7 +53,7 @@ func (a *api) passwordCredentials(r *http.Request, login Login) (credentials, er
 }
 
 // verifyLogin returns the credentials of a login and the caller that they identify.
-func (a *api) verifyLogin(r *http.Request, login Login) (c credentials, who caller, err error) {
+func (a *api) verifyLogin(r *http.Request, login adminapi.Login) (c credentials, who caller, err error) {
 	login.Token = strings.TrimSpace(login.Token)
 	if c, err = a.credentialsOf(r, login); err != nil {
 		return c, who, err
@@ -91,7 +65,7 @@ func (a *api) verifyLogin(r *http.Request, login Login) (c credentials, who call
 }
 
 func (a *api) logIn(w http.ResponseWriter, r *http.Request) error {
-	var login Login
+	var login adminapi.Login
 	// The parser's error is left out, because it may quote the password.
 	if err := bodyOf(r, &login); err != nil || (login.User+login.Code == "") == (strings.TrimSpace(login.Token) == "") {
 		return badRequest(errors.New(
@@ -144,7 +118,7 @@ func (a *api) showIdentity(w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, http.StatusOK, a.identityOf(who, r.URL.Query().Get("address")))
 }
 
-func (a *api) identityOf(who caller, address string) Identity {
+func (a *api) identityOf(who caller, address string) adminapi.Identity {
 	permissions := func(has func(command.Permission) bool) []string {
 		names := []string{}
 		for right := command.PermSend; right <= command.PermView; right <<= 1 {
@@ -154,7 +128,7 @@ func (a *api) identityOf(who caller, address string) Identity {
 		}
 		return names
 	}
-	return Identity{
+	return adminapi.Identity{
 		User: who.name, Dev: a.Dev, AnyPermissions: permissions(who.permit.Has),
 		SignOn:             a.Logins.Settings().Providers.ForSignOn().OffersSignOn(),
 		ClusterPermissions: permissions(func(x command.Permission) bool { return who.permit.Allows(x, toCluster) }),

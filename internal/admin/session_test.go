@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -30,7 +31,7 @@ type browser struct {
 
 func (b *browser) do(method, path, body string, header ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, b.url+"/api/v1/"+path, strings.NewReader(body))
-	r.Header.Set("Content-Type", jsonType)
+	r.Header.Set("Content-Type", adminapi.JSONType)
 	r.Header.Set(CSRFHeader, b.csrf)
 	if b.cookie != nil {
 		r.AddCookie(b.cookie)
@@ -53,7 +54,7 @@ func (b *browser) want(status int, method, path, body string, header ...string) 
 func (b *browser) logIn(body string) {
 	b.t.Helper()
 	w := b.do("POST", "session", body)
-	var identity Identity
+	var identity adminapi.Identity
 	if err := json.Unmarshal(w.Body.Bytes(), &identity); err != nil || w.Code != 200 {
 		b.t.Fatalf("login: %d %s", w.Code, w.Body)
 	}

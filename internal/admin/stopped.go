@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -22,12 +23,12 @@ type Stopped struct {
 }
 
 // Client returns a client that can list what the state has, without a socket.
-func (s Stopped) Client() Client {
+func (s Stopped) Client() adminapi.Client {
 	return onBehalfOf(&http.Request{Host: "localhost"}, Handler(Config{Node: stoppedNode{s}, Dev: true}))
 }
 
 // Each calls fn for all selected messages, in order, and returns the first error. It ignores the limit of the query.
-func (s Stopped) Each(ctx context.Context, of state.BrowseQuery, fn func(*Message) error) error {
+func (s Stopped) Each(ctx context.Context, of state.BrowseQuery, fn func(*adminapi.Message) error) error {
 	of.Stopped, of.Limit = true, command.MaxBrowsed
 	for more := true; more; {
 		found, ok := s.Machine.List(nil, of)
@@ -44,7 +45,7 @@ func (s Stopped) Each(ctx context.Context, of state.BrowseQuery, fn func(*Messag
 			if err != nil {
 				return fmt.Errorf("message %d: %w", m.Position, err)
 			}
-			if err := fn(&m); err != nil {
+			if err := fn(&m.Message); err != nil {
 				return err
 			}
 		}
@@ -58,7 +59,7 @@ type stoppedNode struct{ Stopped }
 
 var errStopped = errors.New("the node is stopped")
 
-func (stoppedNode) Status() Status                    { return Status{} }
+func (stoppedNode) Status() adminapi.Status           { return adminapi.Status{} }
 func (stoppedNode) Live() error                       { return errStopped }
 func (stoppedNode) Ready() map[string]error           { return map[string]error{"replica": errStopped} }
 func (stoppedNode) ClusterTime(t time.Time) time.Time { return t }

@@ -7,36 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/message/selector"
 )
 
-// NewSubscription describes a durable subscription to create.
-type NewSubscription struct {
-	Name string `json:"name"`
-	// User is the owner, whose consumers alone can read it. The default is the caller.
-	User string `json:"user,omitempty"`
-	// Client is the client ID of its consumers. Without one, the subscription is shared between all of the owner's
-	// clients.
-	Client   string `json:"client,omitempty"`
-	Shared   bool   `json:"shared,omitempty"`
-	Selector string `json:"selector,omitempty"`
-}
-
-// CreatedSubscription is the answer to a NewSubscription.
-type CreatedSubscription struct {
-	Topic string `json:"topic"`
-	Name  string `json:"name"`
-	User  string `json:"user"`
-	// Existed reports that an equal subscription was already there.
-	Existed bool `json:"existed"`
-	// MadePermanent reports that the subscription is no longer deleted when it lacks consumers.
-	MadePermanent bool `json:"made_permanent,omitempty"`
-}
-
 func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) error {
-	var body NewSubscription
+	var body adminapi.NewSubscription
 	err := bodyOf(r, &body)
 	c := &command.SubscriptionCreate{
 		Topic: r.PathValue("name"), Name: body.Name, Container: body.Client, Shared: body.Shared || body.Client == "",
@@ -66,7 +44,7 @@ func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) error {
 	if !e.Existed {
 		a.logQueueChange(c.Topic, "subscription created")
 	}
-	return writeJSON(w, putStatus(e.Existed), CreatedSubscription{c.Topic, c.Name, c.User, e.Existed, e.MadePermanent})
+	return writeJSON(w, putStatus(e.Existed), adminapi.CreatedSubscription{Topic: c.Topic, Name: c.Name, User: c.User, Existed: e.Existed, MadePermanent: e.MadePermanent})
 }
 
 // subscriber returns the owner of a new subscription, given the owner that the request names.
@@ -92,13 +70,8 @@ func (a *api) subscriber(r *http.Request, named string) (user string, err error)
 		"a subscription belongs to the user whose consumers read it: name that user, for example with --user"))
 }
 
-// SubscriptionOwner names the user that gets a subscription.
-type SubscriptionOwner struct {
-	User string `json:"user"`
-}
-
 func transferSubscription(a *api, w http.ResponseWriter, r *http.Request) error {
-	var to SubscriptionOwner
+	var to adminapi.SubscriptionOwner
 	if err := bodyOf(r, &to); err != nil || to.User == "" {
 		return badRequest(cmp.Or(err, errors.New(`want {"user": "NAME"}`)))
 	}
@@ -111,5 +84,5 @@ func transferSubscription(a *api, w http.ResponseWriter, r *http.Request) error 
 		a.Logger.Info("a subscription was handed to another user", "event", "audit.transferred", "user", callerOf(r).name,
 			"peer", r.RemoteAddr, "topic", c.Topic, "subscription", showID(c.ID), "to", c.User)
 	}
-	return writeJSON(w, http.StatusOK, Done{Name: c.Topic, Existed: true})
+	return writeJSON(w, http.StatusOK, adminapi.Done{Name: c.Topic, Existed: true})
 }

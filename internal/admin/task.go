@@ -5,92 +5,25 @@ import (
 	"errors"
 	"net/http"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // Tasks carries out jobs that consist of many operations of the API. Package tasks implements it. Each method makes
 // its requests through a client with the caller's credentials, and starts no further step after the time until. An
 // error is the client's, or a *StatusError.
 type Tasks interface {
-	Retry(ctx context.Context, api Client, queue string, want Retry, until time.Time) (Retried, error)
+	Retry(ctx context.Context, api adminapi.Client, queue string, want adminapi.Retry, until time.Time) (adminapi.Retried, error)
 	// Export returns the cluster's definitions as YAML.
-	Export(ctx context.Context, api Client) (string, error)
-	Diff(ctx context.Context, api Client, want Definitions) (Plan, error)
-	Apply(ctx context.Context, api Client, want Definitions, until time.Time) (Plan, error)
-}
-
-// Retry selects the dead letters to move back. A field that is absent matches every message, except that only Reason
-// selects those with the reason duplicate-id.
-type Retry struct {
-	From   *string `json:"from,omitempty"`
-	Reason *string `json:"reason,omitempty"`
-	// Description is the exact text, or that of a DeadLetterGroup, with * for each number and ID.
-	Description *string `json:"description,omitempty"`
-	// Limit is the highest number of messages to handle. It is required.
-	Limit uint64 `json:"limit"`
-	// End is that of a DeadLetters. Later arrivals stay, such as messages that have failed again, so a repeated request
-	// moves nothing twice. The default is the queue's end when the retry begins.
-	End string `json:"end,omitempty"`
-	// After is the Next of an earlier answer.
-	After string `json:"after,omitempty"`
-}
-
-// Retried is the result of a Retry.
-type Retried struct {
-	Messages uint64 `json:"messages"`
-	// Skipped counts matching messages that stay: a consumer holds them, or their source is gone or full.
-	Skipped uint64 `json:"skipped"`
-	// Next is set if time ran out. Repeat the request with it as After, and with the limit lowered by both counts.
-	Next string `json:"next,omitempty"`
-}
-
-// Definitions is a definitions file, and how to apply it.
-type Definitions struct {
-	// Text is YAML or JSON.
-	Text string `json:"text"`
-	// Prune removes what the file does not have, and Force does so even for addresses that are in use.
-	Prune bool `json:"prune,omitempty"`
-	Force bool `json:"force,omitempty"`
-	// Plan, if set, is the ID of a Plan. Nothing is applied if the changes are no longer those.
-	Plan string `json:"plan,omitempty"`
-	// MaxRemoved, if set, limits the messages of all that it deletes. Otherwise Force allows any number.
-	MaxRemoved *uint64 `json:"max_removed,omitempty"`
-	// ForDevelopment skips users, roles, bridges and all owners. Only a node sets it, for its own start.
-	ForDevelopment bool `json:"-"`
-}
-
-// Plan lists the changes that are needed for the cluster to match a definitions file.
-type Plan struct {
-	ID      string          `json:"id"`
-	Changes []PlannedChange `json:"changes"`
-	// Kept has a sentence for each definition that a prune spares.
-	Kept []string `json:"kept"`
-	// Warnings says which routes are suspended once all changes are made, and what stays of removed users.
-	Warnings []string `json:"warnings,omitempty"`
-	Risk     Risk     `json:"risk"`
-	// Messages counts those of the addresses and subscriptions that it deletes.
-	Messages uint64 `json:"messages"`
-	// Applied counts the changes that this request made. If Changes is not empty afterwards, time ran out: repeat the
-	// request with the new ID.
-	Applied int `json:"applied"`
-}
-
-// PlannedChange is one change of a Plan.
-type PlannedChange struct {
-	// Action is add, update or remove. Kind is queue, topic, policy, role, user, route or bridge.
-	Action string `json:"action"`
-	Kind   string `json:"kind"`
-	Name   string `json:"name"`
-	// Was and To are the definition before and after, as YAML.
-	Was string `json:"was"`
-	To  string `json:"to"`
-	// InUse describes what would be lost by removing an address.
-	InUse string `json:"in_use"`
+	Export(ctx context.Context, api adminapi.Client) (string, error)
+	Diff(ctx context.Context, api adminapi.Client, want adminapi.Definitions) (adminapi.Plan, error)
+	Apply(ctx context.Context, api adminapi.Client, want adminapi.Definitions, until time.Time) (adminapi.Plan, error)
 }
 
 // task is one request for a job of Tasks.
 type task struct {
 	Tasks
-	api     Client
+	api     adminapi.Client
 	request *http.Request
 	until   time.Time
 }
@@ -110,25 +43,22 @@ func running[In, Out any](run func(task, In) (Out, error)) handler {
 	}
 }
 
-// BadRequest returns err as an answer with status 400.
-func BadRequest(err error) error { return &StatusError{Code: http.StatusBadRequest, Text: err.Error()} }
-
-func retryDeadLetters(t task, want Retry) (Retried, error) {
+func retryDeadLetters(t task, want adminapi.Retry) (adminapi.Retried, error) {
 	if want.Limit == 0 {
-		return Retried{}, BadRequest(errors.New(`want a limit above 0, as in {"reason": "rejected", "limit": 100}`))
+		return adminapi.Retried{}, adminapi.BadRequest(errors.New(`want a limit above 0, as in {"reason": "rejected", "limit": 100}`))
 	}
 	return t.Retry(t.request.Context(), t.api, t.request.PathValue("name"), want, t.until)
 }
 
-func exportDefinitions(t task, _ struct{}) (Definitions, error) {
+func exportDefinitions(t task, _ struct{}) (adminapi.Definitions, error) {
 	text, err := t.Export(t.request.Context(), t.api)
-	return Definitions{Text: text}, err
+	return adminapi.Definitions{Text: text}, err
 }
 
-func diffDefinitions(t task, want Definitions) (Plan, error) {
+func diffDefinitions(t task, want adminapi.Definitions) (adminapi.Plan, error) {
 	return t.Diff(t.request.Context(), t.api, want)
 }
 
-func applyDefinitions(t task, want Definitions) (Plan, error) {
+func applyDefinitions(t task, want adminapi.Definitions) (adminapi.Plan, error) {
 	return t.Apply(t.request.Context(), t.api, want, t.until)
 }

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -37,52 +37,24 @@ type Secret struct {
 	RetainCurrent bool
 }
 
-// User is an item of GET /api/v1/users.
-type User struct {
-	Name string `json:"name"`
-	// Password is false if the user can authenticate only with a certificate or an API token.
-	Password bool `json:"password"`
-	// Digest is true if the user may use Open MQ's digest login.
-	Digest bool `json:"openmq_digest,omitempty"`
-	// OldPassword is true while the user's previous password logs in too.
-	OldPassword bool `json:"old_password,omitempty"`
-	// Changed is when the user was created or last changed.
-	Changed time.Time `json:"changed"`
-	Access
-	Tokens []Token `json:"tokens,omitempty"`
-	Usage  Usage   `json:"usage"`
-	// Source is "ldap" or "oidc" for an external user, and "local" for another.
-	Source string `json:"source"`
-}
-
-// External reports whether the user's account is in a directory or at an identity provider.
-func (u *User) External() bool { return u.Source != "" && u.Source != "local" }
-
-type passwordBody struct {
-	Password *string `json:"password"`
-	Digest   *bool   `json:"openmq_digest,omitempty"`
-	// RetainCurrent needs feature level 8.
-	RetainCurrent bool `json:"retain_current,omitempty"`
-}
-
 func (a *api) listUsers(w http.ResponseWriter, r *http.Request) error {
-	return stateList[User, User]{
-		key: "users", page: usersPage, show: func(u *User) (User, string) { return *u, toCluster },
+	return stateList[adminapi.User, adminapi.User]{
+		key: "users", page: usersPage, show: func(u *adminapi.User) (adminapi.User, string) { return *u, toCluster },
 	}.write(a, w, r)
 }
 
-func usersPage(v *state.View, p state.Page, now int64) (users []User, total int) {
+func usersPage(v *state.View, p state.Page, now int64) (users []adminapi.User, total int) {
 	infos, total := v.UsersPage(p, now)
 	for _, info := range infos {
 		x, _ := v.Access(command.Subject{Name: info.Name})
-		u := User{
-			Name: info.Name, Password: !info.Keys.None(), Changed: apivalue.Time(info.Changed), Access: ShowAccess(&x.Access),
+		u := adminapi.User{
+			Name: info.Name, Password: !info.Keys.None(), Changed: apivalue.Time(info.Changed), Access: adminapi.ShowAccess(&x.Access),
 		}
 		u.Digest, u.OldPassword = info.Keys.HasDigest(), info.Keys.Retains()
 		u.Source = sourceOf(info)
 		u.Usage = showUsage(v.Usage(info.Name, now), x.Limits.Quotas)
 		for _, t := range x.Tokens {
-			u.Tokens = append(u.Tokens, Token{Name: t.Name, Expires: apivalue.Time(v.TokenExpiry(t))})
+			u.Tokens = append(u.Tokens, adminapi.Token{Name: t.Name, Expires: apivalue.Time(v.TokenExpiry(t))})
 		}
 		users = append(users, u)
 	}
@@ -146,7 +118,7 @@ func (a *api) setPassword(w http.ResponseWriter, r *http.Request, rule command.U
 	if err := failureOf(e, err, adviseCheck); err != nil {
 		return err
 	}
-	return writeJSON(w, putStatus(rule == command.UserChange), Done{Name: name, Existed: rule == command.UserChange})
+	return writeJSON(w, putStatus(rule == command.UserChange), adminapi.Done{Name: name, Existed: rule == command.UserChange})
 }
 
 func discardOldPassword(a *api, w http.ResponseWriter, r *http.Request) error {
@@ -155,7 +127,7 @@ func discardOldPassword(a *api, w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(e, err, adviseRetry); err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, Done{Name: name, Existed: true})
+	return writeJSON(w, http.StatusOK, adminapi.Done{Name: name, Existed: true})
 }
 
 func (a *api) deleteUser(w http.ResponseWriter, r *http.Request) error {
@@ -164,7 +136,7 @@ func (a *api) deleteUser(w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(e, err, adviseRetry); err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, Done{Name: name, Existed: true})
+	return writeJSON(w, http.StatusOK, adminapi.Done{Name: name, Existed: true})
 }
 
 // errBody never quotes the request, because that contains a password.

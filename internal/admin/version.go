@@ -6,25 +6,9 @@ import (
 	"os/user"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
-
-// TimeSet records a change of the cluster's wall-clock time by an operator.
-type TimeSet struct {
-	Entry uint64    `json:"entry"`
-	From  time.Time `json:"from"`
-	To    time.Time `json:"to"`
-	Node  uint64    `json:"node"` // the node that received the request
-	By    string    `json:"by"`
-}
-
-// Finalized is the response to POST /api/v1/cluster/finalize.
-type Finalized struct {
-	// Was and Level are the cluster's feature levels before and after the request. They are equal if there was
-	// nothing to raise.
-	Was   uint32 `json:"was"`
-	Level uint32 `json:"level"`
-}
 
 // finalize raises the cluster's feature level to the highest that every member supports.
 func (a *api) finalize(w http.ResponseWriter, r *http.Request) error {
@@ -37,7 +21,7 @@ func (a *api) finalize(w http.ResponseWriter, r *http.Request) error {
 	// If some member supports no higher level, one step is proposed anyway, because its refusal names that
 	// member.
 	target := min(max(c.Supported, c.Level+1), command.Level)
-	done := Finalized{Was: c.Level, Level: c.Level}
+	done := adminapi.Finalized{Was: c.Level, Level: c.Level}
 	for done.Level < target { // an entry raises the level by one, so that each level's migration runs
 		eff, err := a.Node.Request(r.Context(), &command.Finalize{Level: done.Level + 1, Version: version})
 		if err := failureOf(eff, err, adviseCheck); err != nil {
@@ -50,7 +34,7 @@ func (a *api) finalize(w http.ResponseWriter, r *http.Request) error {
 
 // setTime sets the cluster's wall-clock time [4.5].
 func (a *api) setTime(w http.ResponseWriter, r *http.Request) error {
-	var want timeBody
+	var want adminapi.TimeBody
 	to := a.now()
 	err := bodyOf(r, &want)
 	if err == nil && want.To != "" {
@@ -64,7 +48,7 @@ func (a *api) setTime(w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(eff, err, adviseCheck); err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, TimeSet{
+	return writeJSON(w, http.StatusOK, adminapi.TimeSet{
 		From: time.UnixMilli(eff.Wall).UTC(), To: to.UTC().Truncate(time.Millisecond), Node: a.Node.Status().Node,
 		By: want.By,
 	})
@@ -78,9 +62,4 @@ func WhoAmI() string {
 		return ""
 	}
 	return u.Username[:min(len(u.Username), command.MaxBy)]
-}
-
-type timeBody struct {
-	To string `json:"to"`
-	By string `json:"by"`
 }

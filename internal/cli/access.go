@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -22,9 +22,9 @@ delete, manage and view. None implies another, and anything not granted is denie
 must be granted by name. A connection that loses a permission is closed.`
 
 // editAccess changes the roles, grants or limits of the user in the first argument, and prints the result.
-func (c *call) editAccess(edit func(*admin.Access) error) error {
-	a := admin.Access{Grants: map[string][]string{}}
-	path := admin.Path("users", c.args[0], "access")
+func (c *call) editAccess(edit func(*adminapi.Access) error) error {
+	a := adminapi.Access{Grants: map[string][]string{}}
+	path := adminapi.Path("users", c.args[0], "access")
 	var err error
 	if !c.is("dry-run") {
 		err = c.api.Edit(c.Context(), path, &a, func() (any, error) { return &a, edit(&a) })
@@ -38,7 +38,7 @@ func (c *call) editAccess(edit func(*admin.Access) error) error {
 }
 
 // addGrants parses arguments of the form PATTERN=PERMISSION,PERMISSION into a. Those with the same pattern add up.
-func addGrants(a *admin.Access, args []string) error {
+func addGrants(a *adminapi.Access, args []string) error {
 	given := map[string][]string{}
 	for _, arg := range args {
 		at := strings.LastIndex(arg, "=")
@@ -46,7 +46,7 @@ func addGrants(a *admin.Access, args []string) error {
 			return fmt.Errorf("%w: %q isn't a grant, such as 'orders.#=send,create'", config.ErrUsage, arg)
 		}
 		pattern := input.Trim(arg[:at])
-		if err := admin.CheckNoPrefix(pattern); err != nil {
+		if err := adminapi.CheckNoPrefix(pattern); err != nil {
 			return fmt.Errorf("%w: %w", config.ErrUsage, err)
 		}
 		given[pattern] = append(given[pattern], input.List(input.Clean(arg[at+1:]))...)
@@ -64,10 +64,10 @@ func grantCommand() *cobra.Command {
 			func(c *call) error { return listGrants(c, "", "") }),
 		onCluster("set USER GRANT...", "Replace a user's permissions for the given patterns; other grants are kept\n"+
 			aboutGrants, func(c *call) error {
-			return c.editAccess(func(a *admin.Access) error { return addGrants(a, c.args[1:]) })
+			return c.editAccess(func(a *adminapi.Access) error { return addGrants(a, c.args[1:]) })
 		}),
 		destructive(onCluster("rm USER PATTERN", "Revoke a grant", func(c *call) error {
-			return c.editAccess(func(a *admin.Access) error {
+			return c.editAccess(func(a *adminapi.Access) error {
 				if a.Grants[c.args[1]] == nil {
 					return fmt.Errorf("user %s has no direct grant for %q; see oncemq grant ls", c.args[0], c.args[1])
 				}
@@ -86,7 +86,7 @@ func listGrants(c *call, address, right string) error {
 		return fmt.Errorf("%w: there is no permission %q; the permissions are %s",
 			config.ErrUsage, right, command.AllPerms)
 	}
-	rows, _, err := admin.List[admin.Granted](c.Context(), c.api, admin.Path("users", c.args[0], "permissions"),
+	rows, _, err := adminapi.List[adminapi.Granted](c.Context(), c.api, adminapi.Path("users", c.args[0], "permissions"),
 		"grants", url.Values{"address": {address}, "where": {"permissions~" + right}})
 	switch {
 	case err != nil:
@@ -103,10 +103,10 @@ func roleCommand() *cobra.Command {
 		lister("roles", "List the roles", "name builtin grants"),
 		inspector("ROLE", "role", "roles", "name", "name builtin grants"),
 		withNew(onCluster("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
-			a := admin.Access{Grants: map[string][]string{}}
+			a := adminapi.Access{Grants: map[string][]string{}}
 			err := addGrants(&a, c.args[1:])
 			if err == nil {
-				err = c.put("role", admin.Path("roles", c.args[0]), a)
+				err = c.put("role", adminapi.Path("roles", c.args[0]), a)
 			}
 			if err != nil {
 				return err
@@ -129,7 +129,7 @@ func (c *call) put(kind, path string, body any) error {
 		return c.do(http.MethodPut, path, body, nil)
 	}
 	err := c.api.OnlyNew().Call(c.Context(), http.MethodPut, path, body, nil)
-	if admin.StatusOf(err) == http.StatusPreconditionFailed {
+	if adminapi.StatusOf(err) == http.StatusPreconditionFailed {
 		return fmt.Errorf("%s %s already exists, and was not changed; leave out --new to replace it", kind, c.args[0])
 	}
 	return err
@@ -143,14 +143,14 @@ func (c *call) remove(kind, list, field string) error {
 			return err
 		}
 	}
-	return c.change(http.MethodDelete, admin.Path(list, c.args[0]), what, "deleted")
+	return c.change(http.MethodDelete, adminapi.Path(list, c.args[0]), what, "deleted")
 }
 
 func tokenCommand() *cobra.Command {
-	path := func(c *call) string { return admin.Path("users", c.args[0], "tokens", c.args[1]) }
+	path := func(c *call) string { return adminapi.Path("users", c.args[0], "tokens", c.args[1]) }
 	add := onCluster("add USER NAME", "Create an API token and print it once; replaces a token of the same name",
 		func(c *call) error {
-			var t admin.Token
+			var t adminapi.Token
 			want := object{}
 			if c.Flags().Changed("expires") {
 				want["lifetime"] = c.text("expires")
@@ -164,7 +164,7 @@ func tokenCommand() *cobra.Command {
 	return noun("token", "Manage API tokens for the admin API\nA token has the permissions of its user. "+
 		"The cluster stores only its hash.", add,
 		onCluster("ls USER", "List a user's tokens", func(c *call) error {
-			u, err := findOne[admin.User](c, "user "+c.args[0], "users", "name="+c.args[0])
+			u, err := findOne[adminapi.User](c, "user "+c.args[0], "users", "name="+c.args[0])
 			if err != nil {
 				return err
 			}

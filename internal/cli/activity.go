@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 const aboutActivity = `
@@ -50,24 +50,24 @@ func activityLister(key, about, columns string) *cobra.Command {
 type activityList struct {
 	rows        []object
 	total       int
-	unreachable []admin.Unreachable
+	unreachable []adminapi.Unreachable
 }
 
-// clusterActivity is like admin.List, but keeps the nodes that any page reports as unreachable.
+// clusterActivity is like adminapi.List, but keeps the nodes that any page reports as unreachable.
 func (c *call) clusterActivity(key string, query url.Values) (activityList, error) {
-	list := activityList{rows: []object{}, unreachable: []admin.Unreachable{}}
-	q := url.Values{"limit": {strconv.Itoa(admin.MaxPage)}}
+	list := activityList{rows: []object{}, unreachable: []adminapi.Unreachable{}}
+	q := url.Values{"limit": {strconv.Itoa(adminapi.MaxPage)}}
 	for name, values := range query {
 		q[name] = values
 	}
 	for {
 		var page object
-		if err := c.get(admin.Path("cluster", key)+"?"+q.Encode(), &page); err != nil {
+		if err := c.get(adminapi.Path("cluster", key)+"?"+q.Encode(), &page); err != nil {
 			return list, err
 		}
 		list.rows, list.total = append(list.rows, viaJSON[[]object](page[key])...), viaJSON[int](page["total"])
-		for _, u := range viaJSON[[]admin.Unreachable](page["unreachable"]) {
-			if !slices.ContainsFunc(list.unreachable, func(x admin.Unreachable) bool { return x.Node == u.Node }) {
+		for _, u := range viaJSON[[]adminapi.Unreachable](page["unreachable"]) {
+			if !slices.ContainsFunc(list.unreachable, func(x adminapi.Unreachable) bool { return x.Node == u.Node }) {
 				list.unreachable = append(list.unreachable, u)
 			}
 		}

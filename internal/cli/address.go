@@ -3,33 +3,33 @@ package cli
 import (
 	"net/http"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/input"
 )
 
 // addressPath returns the API path of an address, or of a part of it, for a request that must fail unless the
 // address is of the given kind.
 func addressPath(kind, name string, part ...string) string {
-	return admin.Path(append([]string{"queues", name}, part...)...) + "?kind=" + kind
+	return adminapi.Path(append([]string{"queues", name}, part...)...) + "?kind=" + kind
 }
 
 // queue returns the address of that name, whether it is a queue or a topic.
-func (c *call) queue(name string) (q admin.Queue, err error) {
-	err = c.get(admin.Path("queues", name), &q)
+func (c *call) queue(name string) (q adminapi.Queue, err error) {
+	err = c.get(adminapi.Path("queues", name), &q)
 	return q, err
 }
 
 // address returns the address of that name, which must be of the given kind.
-func (c *call) address(kind, name string) (q admin.Queue, err error) {
+func (c *call) address(kind, name string) (q adminapi.Queue, err error) {
 	err = c.get(addressPath(kind, name), &q)
 	return q, err
 }
 
 // peek is like address, but returns nil if the user may not view the address. The user may still be allowed to change
 // it, and the node then checks the kind.
-func (c *call) peek(kind, name string) (*admin.Queue, error) {
+func (c *call) peek(kind, name string) (*adminapi.Queue, error) {
 	q, err := c.address(kind, name)
-	if admin.StatusOf(err) == http.StatusForbidden && !c.is("dry-run") {
+	if adminapi.StatusOf(err) == http.StatusForbidden && !c.is("dry-run") {
 		return nil, nil
 	}
 	return &q, err
@@ -45,7 +45,7 @@ func (c *call) deleteAddress(kind, name string) error {
 		return c.printDryRun(name, "deleted", q.Depth)
 	case q == nil:
 		err = c.confirmLoss(true, "Delete %s %s with everything in it? You may not view how much that is.", kind, name)
-	case kind == admin.KindTopic && (q.Subscriptions > 0 || q.Depth > 0):
+	case kind == adminapi.KindTopic && (q.Subscriptions > 0 || q.Depth > 0):
 		err = c.confirmLoss(q.Depth > 0, "Delete topic %s with %s and %s?",
 			name, input.Counted(q.Subscriptions, "subscription"), input.Counted(q.Depth, "message"))
 	case q.Depth > 0:
@@ -70,8 +70,8 @@ func (c *call) purgeAddress(kind, name string) error {
 		if c.is("dry-run") {
 			return c.printDryRun(name, "purged", waiting)
 		}
-		what, loses = input.Counted(waiting, "message"), waiting > 0 || kind == admin.KindTopic
-		if kind == admin.KindTopic {
+		what, loses = input.Counted(waiting, "message"), waiting > 0 || kind == adminapi.KindTopic
+		if kind == adminapi.KindTopic {
 			// A message that one subscription's consumer holds may still wait in another.
 			what = "up to " + input.Counted(q.Depth, "message")
 			from += " and its " + input.Counted(q.Subscriptions, "subscription")
@@ -93,7 +93,7 @@ func (c *call) printDryRun(name, done string, messages uint64) error {
 		"%s would be %s: %d messages", name, done, messages)
 }
 
-func depthOf(q *admin.Queue) *uint64 {
+func depthOf(q *adminapi.Queue) *uint64 {
 	if q == nil {
 		return nil
 	}
@@ -104,8 +104,8 @@ func depthOf(q *admin.Queue) *uint64 {
 // if the user has agreed to an unknown number.
 func (c *call) doRemoval(method, path string, said *uint64, answer any) error {
 	if said != nil && c.guardsLoss() {
-		err := c.do(method, admin.RemovingAtMost(path, *said), nil, answer)
-		if admin.StatusOf(err) != http.StatusPreconditionFailed {
+		err := c.do(method, adminapi.RemovingAtMost(path, *said), nil, answer)
+		if adminapi.StatusOf(err) != http.StatusPreconditionFailed {
 			return err
 		}
 		if err := c.confirmLoss(true, "More messages have arrived. Remove whatever is there?"); err != nil {
@@ -116,7 +116,7 @@ func (c *call) doRemoval(method, path string, said *uint64, answer any) error {
 }
 
 func (c *call) removeMessages(method, path, done string, said *uint64) error {
-	var answer admin.Done
+	var answer adminapi.Done
 	if err := c.doRemoval(method, path, said, &answer); err != nil {
 		return err
 	}

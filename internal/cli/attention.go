@@ -8,16 +8,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/attention"
 )
 
 // stoppedWork returns what needs attention, without the alarms. An older node reports nothing. Another error is only a
 // warning, because the rest of a status is worth showing.
 func (c *call) stoppedWork() []attention.Concern {
-	all, _, err := admin.List[attention.Concern](c.Context(), c.api, admin.Path(admin.AttentionList), admin.AttentionList,
+	all, _, err := adminapi.List[attention.Concern](c.Context(), c.api, adminapi.Path(adminapi.AttentionList), adminapi.AttentionList,
 		url.Values{"where": {"reason!=" + attention.ReasonAlarm}})
-	if err != nil && admin.StatusOf(err) != http.StatusNotFound {
+	if err != nil && adminapi.StatusOf(err) != http.StatusNotFound {
 		c.PrintErrln("warning: what needs attention is not checked:", err)
 	}
 	return all

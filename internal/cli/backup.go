@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/cluster/backup"
 	"github.com/oncemq/oncemq/internal/config"
@@ -192,7 +192,7 @@ func noteBackup(c *cobra.Command, file string, info *backup.Info, stale bool) {
 		return
 	}
 	err := recordBackup(c, info)
-	tooOld := admin.StatusOf(err) == http.StatusNotFound || admin.StatusOf(err) == http.StatusNotImplemented
+	tooOld := adminapi.StatusOf(err) == http.StatusNotFound || adminapi.StatusOf(err) == http.StatusNotImplemented
 	if err != nil && !tooOld {
 		c.PrintErrf("warning: %v; run \"oncemq backup verify --record\" on it\n", err)
 	}
@@ -200,8 +200,8 @@ func noteBackup(c *cobra.Command, file string, info *backup.Info, stale bool) {
 
 func recordBackup(c *cobra.Command, info *backup.Info) error {
 	m := &info.Manifest
-	good := admin.GoodBackup{Cluster: fmt.Sprintf("%x", m.Cluster), Timeline: m.Timeline, Created: info.Made}
-	if err := callAPI(c, http.MethodPut, admin.Path("backup", "last"), good, nil); err != nil {
+	good := adminapi.GoodBackup{Cluster: fmt.Sprintf("%x", m.Cluster), Timeline: m.Timeline, Created: info.Made}
+	if err := callAPI(c, http.MethodPut, adminapi.Path("backup", "last"), good, nil); err != nil {
 		return fmt.Errorf("the backup is intact, but recording it failed: %w", err)
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
@@ -189,7 +189,7 @@ func (f *benchFlags) selectCluster(c *call) error {
 			return err
 		}
 		q, err := c.queue(f.Queue)
-		if (err == nil && q.Depth == 0) || admin.StatusOf(err) == http.StatusNotFound {
+		if (err == nil && q.Depth == 0) || adminapi.StatusOf(err) == http.StatusNotFound {
 			return nil
 		} else if err == nil {
 			what = input.Counted(q.Depth, "message")
@@ -207,8 +207,8 @@ func (f *benchFlags) selectRawCluster(c *call) (err error) {
 		return fmt.Errorf("%w: bench raw needs nodes started with --dev, and their loopback admin addresses",
 			config.ErrUsage)
 	}
-	var cl admin.Cluster
-	if err := c.get(admin.Path("cluster"), &cl); err != nil {
+	var cl adminapi.Cluster
+	if err := c.get(adminapi.Path("cluster"), &cl); err != nil {
 		return err
 	}
 	f.Admin = c.api.Addrs()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -55,7 +55,7 @@ If the bridge comes back, it halts.`, func(c *call) error {
 			if err := c.confirmUnsubscribe(question, "client="+c.args[0]); err != nil {
 				return err
 			}
-			return c.change(http.MethodDelete, admin.Path("bridge-ends", c.args[0]), "bridge "+c.args[0], "released")
+			return c.change(http.MethodDelete, adminapi.Path("bridge-ends", c.args[0]), "bridge "+c.args[0], "released")
 		})))
 }
 
@@ -72,7 +72,7 @@ The command needs feature level 4.`, func(c *call) error {
 		if strings.Contains(c.text("from"), "://") && !c.Flags().Changed("skip-routes") {
 			c.warnOfBridgedRoutes(c.text("to"))
 		}
-		return c.putBridge(c.api.OnlyNew(), url.Values{}, admin.BridgeSpec{Selector: c.text("selector")}, "created")
+		return c.putBridge(c.api.OnlyNew(), url.Values{}, adminapi.BridgeSpec{Selector: c.text("selector")}, "created")
 	})
 	c.Flags().StringP("selector", "s", "", "move only messages that match this JMS `SELECTOR`")
 	return withBridgeFlags(c)
@@ -80,8 +80,8 @@ The command needs feature level 4.`, func(c *call) error {
 
 // warnOfBridgedRoutes warns if a target has routes, because the other broker may have applied the same ones.
 func (c *call) warnOfBridgedRoutes(target string) {
-	routes, _, err := admin.List[admin.Route](c.Context(), c.api, admin.Path("routes"), "routes", nil)
-	if err == nil && slices.ContainsFunc(routes, func(r admin.Route) bool { return r.From == target }) {
+	routes, _, err := adminapi.List[adminapi.Route](c.Context(), c.api, adminapi.Path("routes"), "routes", nil)
+	if err == nil && slices.ContainsFunc(routes, func(r adminapi.Route) bool { return r.From == target }) {
 		c.PrintErrf("warning: the bridge's messages take the routes of %s; if the other broker has diverted them "+
 			"already, it needs --skip-routes\n", target)
 	}
@@ -91,8 +91,8 @@ func setBridgeCommand() *cobra.Command {
 	return withBridgeFlags(onCluster("set NAME", `Change a bridge's hosts or login
 Whatever you do not give stays as it is. The addresses and the selector cannot change.
 The bridge keeps its place, and its subscription passes to a new user.`, func(c *call) error {
-		var b admin.Bridge
-		if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
+		var b adminapi.Bridge
+		if err := c.get(adminapi.Path("bridges", c.args[0]), &b); err != nil {
 			return err
 		}
 		query := url.Values{}
@@ -125,8 +125,8 @@ func withBridgeFlags(c *cobra.Command) *cobra.Command {
 }
 
 // putBridge stores spec, with the changes that the flags make.
-func (c *call) putBridge(api admin.Client, query url.Values, spec admin.BridgeSpec, done string) (err error) {
-	want := admin.NewBridge{BridgeSpec: spec}
+func (c *call) putBridge(api adminapi.Client, query url.Values, spec adminapi.BridgeSpec, done string) (err error) {
+	want := adminapi.NewBridge{BridgeSpec: spec}
 	for flag, field := range map[string]*string{"from": &want.From, "to": &want.To, "user": &want.User} {
 		if c.Flags().Changed(flag) {
 			*field = c.text(flag)
@@ -165,20 +165,20 @@ func (c *call) putBridge(api admin.Client, query url.Values, spec admin.BridgeSp
 	if c.is("store-in-clear") {
 		query.Set("store-in-clear", "true")
 	}
-	var answer admin.Done
-	path := strings.TrimSuffix(admin.Path("bridges", c.args[0])+"?"+query.Encode(), "?")
+	var answer adminapi.Done
+	path := strings.TrimSuffix(adminapi.Path("bridges", c.args[0])+"?"+query.Encode(), "?")
 	if err := api.Call(c.Context(), http.MethodPut, path, want, &answer); err != nil {
 		return err
 	}
 	if want.Password != "" {
-		c.PrintErrln("warning:", admin.StoredPasswordWarning(c.args[0]))
+		c.PrintErrln("warning:", adminapi.StoredPasswordWarning(c.args[0]))
 	}
 	return c.printResult(answer, `bridge %s was %s; "oncemq bridge why %[1]s" shows whether it works`, c.args[0], done)
 }
 
 func explainBridge(c *call) error {
-	var b admin.Bridge
-	if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
+	var b adminapi.Bridge
+	if err := c.get(adminapi.Path("bridges", c.args[0]), &b); err != nil {
 		return err
 	}
 	return show(c.Command, b, func(out io.Writer) error {
@@ -199,8 +199,8 @@ func explainBridge(c *call) error {
 }
 
 func removeBridge(c *call) error {
-	var b admin.Bridge
-	if err := c.get(admin.Path("bridges", c.args[0]), &b); err != nil {
+	var b adminapi.Bridge
+	if err := c.get(adminapi.Path("bridges", c.args[0]), &b); err != nil {
 		return err
 	}
 	question := fmt.Sprintf("Remove bridge %s from %s to %s", b.Name, b.From, b.To)
@@ -221,9 +221,9 @@ func (c *call) confirmUnsubscribe(question string, where ...string) error {
 	if !c.guardsLoss() {
 		return nil
 	}
-	found, err := list[admin.Subscription](c, "subscriptions", append(where, "depth>0")...)
+	found, err := list[adminapi.Subscription](c, "subscriptions", append(where, "depth>0")...)
 	switch {
-	case admin.StatusOf(err) == http.StatusForbidden:
+	case adminapi.StatusOf(err) == http.StatusForbidden:
 		return c.confirmLoss(true, "%s? You may not view how many messages its subscription has.", question)
 	case err != nil:
 		return err
@@ -238,18 +238,18 @@ const settleTime = 15 * time.Second
 
 // changeBridge sends a request, and waits while the bridge is in the state meanwhile.
 func (c *call) changeBridge(method, suffix, meanwhile, done string) error {
-	name, path := c.args[0], admin.Path("bridges", c.args[0])
+	name, path := c.args[0], adminapi.Path("bridges", c.args[0])
 	if meanwhile == "" || c.is("dry-run") {
 		return c.change(method, path+suffix, "bridge "+name, done)
 	}
-	var answer admin.Done
+	var answer adminapi.Done
 	if err := c.do(method, path+suffix, nil, &answer); err != nil {
 		return err
 	}
 	for until := time.Now().Add(settleTime); ; {
-		var b admin.Bridge
+		var b adminapi.Bridge
 		switch err := c.get(path, &b); {
-		case err != nil && admin.StatusOf(err) != http.StatusNotFound:
+		case err != nil && adminapi.StatusOf(err) != http.StatusNotFound:
 			return err
 		case b.State != meanwhile && b.State != "halted":
 			return c.printResult(answer, "bridge %s was %s", name, done)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
 )
@@ -26,7 +26,7 @@ import (
 type call struct {
 	*cobra.Command
 	args []string
-	api  admin.Client // set only for remote commands
+	api  adminapi.Client // set only for remote commands
 	// maxWidth is the number of columns that tables and wrapped lines may take. 0 means no limit.
 	maxWidth int
 }
@@ -112,7 +112,7 @@ func complete(c *cobra.Command, args []string, begun string) (names []string, _ 
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	api.Timeout = time.Second
-	all, _, _ := admin.List[admin.Done](c.Context(), api, admin.Path(list), list, url.Values{"where": {"name~^" + regexp.QuoteMeta(begun)}, "limit": {"200"}})
+	all, _, _ := adminapi.List[adminapi.Done](c.Context(), api, adminapi.Path(list), list, url.Values{"where": {"name~^" + regexp.QuoteMeta(begun)}, "limit": {"200"}})
 	for _, x := range all {
 		names = append(names, x.Name)
 	}
@@ -144,7 +144,7 @@ func (c *call) do(method, path string, body, answer any) error {
 
 // list returns all items of one of the API's lists that meet the conditions.
 func list[T any](c *call, name string, where ...string) ([]T, error) {
-	all, _, err := admin.List[T](c.Context(), c.api, admin.Path(name), name, url.Values{"where": where})
+	all, _, err := adminapi.List[T](c.Context(), c.api, adminapi.Path(name), name, url.Values{"where": where})
 	return all, err
 }
 
@@ -197,8 +197,8 @@ func lister(name, about, columns string, where ...string) *cobra.Command {
 // showList prints the items of one of the API's lists that query selects.
 func (c *call) showList(name, columns string, query url.Values) (shown, total int, err error) {
 	key := path.Base(name)
-	route := admin.Path(strings.Split(name, "/")...)
-	rows, total, err := admin.List[object](c.Context(), c.api, route, key, query)
+	route := adminapi.Path(strings.Split(name, "/")...)
+	rows, total, err := adminapi.List[object](c.Context(), c.api, route, key, query)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
 )
@@ -31,9 +31,9 @@ func checkCommand() *cobra.Command {
 	queue.Flags().Duration("max-age", 0, "critical if a message has waited longer than `TIME` (default: no limit)")
 	queue.Flags().Uint64("min-consumers", 0, "critical below `N` consumers")
 	cert := checker(thisNode, "cert", "Check when the node's certificates expire", diagnoseHealth)
-	cert.Flags().Uint64("days", admin.DefaultCertDays, "critical if a certificate expires within `N` days")
+	cert.Flags().Uint64("days", adminapi.DefaultCertDays, "critical if a certificate expires within `N` days")
 	disk := checker(thisNode, "disk", "Check the node's free disk space", diagnoseHealth)
-	disk.Flags().Uint64("min-free", admin.DefaultMinFree, "critical below `PERCENT` free")
+	disk.Flags().Uint64("min-free", adminapi.DefaultMinFree, "critical below `PERCENT` free")
 	return noun("check", "Run health checks for monitoring systems\nExit status: 0 OK, 2 critical, 3 unknown.", queue,
 		cert, disk, productionCommand(),
 		checker(thisNode, "node", "Check that the node is running and has no alarms", diagnoseHealth),
@@ -45,20 +45,20 @@ func checkCommand() *cobra.Command {
 			checkProbe))
 }
 
-func checker(nodes reach, use, about string, check func(*call) admin.Finding) *cobra.Command {
+func checker(nodes reach, use, about string, check func(*call) adminapi.Finding) *cobra.Command {
 	var wait time.Duration
 	c := withTarget(local(use, about, func(c *call) (err error) {
 		format := c.text("format")
 		if !slices.Contains([]string{"text", "nagios", "prometheus", "json"}, format) {
 			return config.Fault("format", format, "not a format", "text, nagios, prometheus or json")
 		}
-		var last atomic.Pointer[admin.Finding]
-		last.Store(&admin.Finding{Text: "no result yet"})
+		var last atomic.Pointer[adminapi.Finding]
+		last.Store(&adminapi.Finding{Text: "no result yet"})
 		if wait > 0 {
 			defer waiting(c.ErrOrStderr(), func() string { return "the check to pass: " + last.Load().Text })()
 		}
 		for end := time.Now().Add(wait); ; {
-			var f admin.Finding
+			var f adminapi.Finding
 			if c.api, err = clientOf(c.Command); err == nil {
 				f = check(c)
 			} else {
@@ -69,8 +69,8 @@ func checker(nodes reach, use, about string, check func(*call) admin.Finding) *c
 				f.Parts[i].Text = withoutPrefixes(part.Text)
 			}
 			last.Store(&f)
-			if f.Status == admin.CheckOK || time.Now().After(end) || !sleep(c.Context(), pollEvery) {
-				failure := map[string]error{admin.CheckCritical: errCheck, admin.CheckUnknown: errUnknown}[f.Status]
+			if f.Status == adminapi.CheckOK || time.Now().After(end) || !sleep(c.Context(), pollEvery) {
+				failure := map[string]error{adminapi.CheckCritical: errCheck, adminapi.CheckUnknown: errUnknown}[f.Status]
 				return cmp.Or(printFinding(c, &f, format), failure)
 			}
 		}
@@ -80,7 +80,7 @@ func checker(nodes reach, use, about string, check func(*call) admin.Finding) *c
 	return c
 }
 
-func printFinding(c *call, f *admin.Finding, format string) error {
+func printFinding(c *call, f *adminapi.Finding, format string) error {
 	names, text := slices.Sorted(maps.Keys(f.Values)), fmt.Sprintf("%s %s: %s", f.Status, f.Check, quoteIfUnsafe(f.Text))
 	switch format {
 	case "json":
@@ -106,7 +106,7 @@ func printFinding(c *call, f *admin.Finding, format string) error {
 				"oncemq_check_%[1]s{%[3]s} %v", name, help, labels, v)
 		}
 		text = series("status", "0 OK, 2 critical, 3 unknown.",
-			map[string]int{admin.CheckCritical: exitWrong, admin.CheckUnknown: exitUnknown}[f.Status])
+			map[string]int{adminapi.CheckCritical: exitWrong, adminapi.CheckUnknown: exitUnknown}[f.Status])
 		for _, name := range names {
 			text += "\n" + series(name, "Value measured by the check.", f.Values[name])
 		}
@@ -115,8 +115,8 @@ func printFinding(c *call, f *admin.Finding, format string) error {
 }
 
 // diagnoseHealth runs the check that has the command's name.
-func diagnoseHealth(c *call) admin.Finding {
-	check := admin.Check{
+func diagnoseHealth(c *call) adminapi.Finding {
+	check := adminapi.Check{
 		Name: c.Name(), Queue: strings.Join(c.args, ""),
 		Days: c.number("days"), MinFree: c.number("min-free"), MinConsumers: c.number("min-consumers"),
 	}
@@ -131,33 +131,33 @@ const probeQueue = "oncemq.probe"
 
 // checkProbe runs in the command rather than in the admin API, because it measures the whole path from this
 // machine.
-func checkProbe(c *call) admin.Finding {
-	if err := c.do(http.MethodPut, admin.Path("queues", probeQueue), nil, nil); err != nil {
+func checkProbe(c *call) adminapi.Finding {
+	if err := c.do(http.MethodPut, adminapi.Path("queues", probeQueue), nil, nil); err != nil {
 		return diagnose.Failed(c.Name(), err)
 	}
 	began, id := time.Now(), "ID:"+rand.Text()
 	if _, err := c.send(probeQueue, &oncemq.Message{ID: id, TTL: time.Minute}); err != nil {
 		return diagnose.Failed(c.Name(), err)
 	}
-	var removed admin.Moved
+	var removed adminapi.Moved
 	var positions []uint64
-	browse := admin.Browse{Queue: probeQueue, Selector: "JMSMessageID = '" + id + "'"}
-	err := c.scan(browse, func(m *admin.Message) (bool, error) {
+	browse := adminapi.Browse{Queue: probeQueue, Selector: "JMSMessageID = '" + id + "'"}
+	err := c.scan(browse, func(m *adminapi.Message) (bool, error) {
 		positions = append(positions, m.Position)
 		return true, errEnough
-	}, func(slice admin.Slice) (err error) {
+	}, func(slice adminapi.Slice) (err error) {
 		if positions != nil {
-			removed, err = c.moveOnce(probeQueue, admin.Move{Incarnation: slice.Incarnation, Positions: positions})
+			removed, err = c.moveOnce(probeQueue, adminapi.Move{Incarnation: slice.Incarnation, Positions: positions})
 		}
 		return err
 	})
 	took := time.Since(began).Round(100 * time.Microsecond)
-	f := admin.Finding{Check: c.Name(), Status: admin.CheckOK}
+	f := adminapi.Finding{Check: c.Name(), Status: adminapi.CheckOK}
 	f.Text = fmt.Sprintf("%d message was stored, read and removed in %v", removed.Messages, took)
 	if err != nil {
 		f = diagnose.Failed(c.Name(), err)
 	} else if removed.Messages != 1 {
-		f.Status = admin.CheckCritical
+		f.Status = adminapi.CheckCritical
 	}
 	f.Values = map[string]float64{"probe_seconds": took.Seconds()}
 	return f

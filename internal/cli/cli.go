@@ -18,7 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
 )
@@ -70,7 +70,7 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 		}
 	}
 	group("Run", serveCommand(), demoCommand(), benchCommand(), configCommand(), clusterCommand())
-	group("Messages", queueCommand(), addressCommand(admin.KindTopic, topicColumns), subCommand(), msgCommand(),
+	group("Messages", queueCommand(), addressCommand(adminapi.KindTopic, topicColumns), subCommand(), msgCommand(),
 		dlqCommand(), txCommand(), policyCommand(), routeCommand(), scheduleCommand(), bridgeCommand(), defCommand(),
 		migrateCommand())
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())
@@ -113,10 +113,10 @@ func runWith(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 		return exitWrong
 	case errors.Is(err, errUnknown):
 		return exitUnknown
-	case errors.Is(err, context.Canceled), errors.Is(err, admin.ErrMayHaveApplied):
+	case errors.Is(err, context.Canceled), errors.Is(err, adminapi.ErrMayHaveApplied):
 	case errors.As(err, new(*url.Error)):
 		err = fmt.Errorf("%w; is a node running there? Select another with --admin, --context or -c", err)
-	case admin.StatusOf(err) == http.StatusUnauthorized:
+	case adminapi.StatusOf(err) == http.StatusUnauthorized:
 		err = fmt.Errorf("%w; pass the API token with --admin-token-file, or the node's settings file with -c", err)
 	case errors.Is(err, config.ErrUsage):
 		c, _, _ := root.Find(args) // the longest known command, even with an error

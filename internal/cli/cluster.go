@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
@@ -80,7 +80,7 @@ func callAPI(c *cobra.Command, method, path string, body, answer any) error {
 	return api.Call(c.Context(), method, path, body, answer)
 }
 
-func (c *call) writeMembers(out io.Writer, cl *admin.Cluster, resources []admin.Resources, columns string) error {
+func (c *call) writeMembers(out io.Writer, cl *adminapi.Cluster, resources []adminapi.Resources, columns string) error {
 	rows := viaJSON[[]object](cl.Members)
 	for i := range rows {
 		rows[i]["state"] = stateOf(&cl.Members[i], cl.Leader, resources)
@@ -111,24 +111,24 @@ func byteSize(n uint64) string {
 }
 
 func clusterStatus(c *call) error {
-	var cl admin.Cluster
-	if err := c.get(admin.Path("cluster"), &cl); err != nil {
+	var cl adminapi.Cluster
+	if err := c.get(adminapi.Path("cluster"), &cl); err != nil {
 		return c.withOwnView(err)
 	}
 	// The error is ignored: the members are worth showing without their resources, and an older node lacks the
 	// route.
-	resources, _, _ := admin.List[admin.Resources](c.Context(), c.api, admin.Path("cluster", admin.ResourcesList),
-		admin.ResourcesList, nil)
-	var status admin.Status
-	if err := c.get(admin.Path("status"), &status); err != nil {
+	resources, _, _ := adminapi.List[adminapi.Resources](c.Context(), c.api, adminapi.Path("cluster", adminapi.ResourcesList),
+		adminapi.ResourcesList, nil)
+	var status adminapi.Status
+	if err := c.get(adminapi.Path("status"), &status); err != nil {
 		return err
 	}
 	problems := c.stoppedWork()
 	answer := struct {
-		admin.Cluster
-		Resources []admin.Resources   `json:"resources,omitempty"`
-		Alarms    []string            `json:"alarms,omitempty"`
-		Attention []attention.Concern `json:"attention,omitempty"`
+		adminapi.Cluster
+		Resources []adminapi.Resources `json:"resources,omitempty"`
+		Alarms    []string             `json:"alarms,omitempty"`
+		Attention []attention.Concern  `json:"attention,omitempty"`
 	}{cl, resources, slices.Concat(status.Alarms, status.PeerAlarms), problems}
 	return show(c.Command, answer, func(out io.Writer) error {
 		if c.text("output") == "name" {
@@ -142,7 +142,7 @@ func clusterStatus(c *call) error {
 				"after which you cannot downgrade\n", cl.Supported)
 		}
 		columns := memberColumns
-		elsewhere := func(m admin.Member) bool { return m.Site != "" && m.Site != command.MainSite }
+		elsewhere := func(m adminapi.Member) bool { return m.Site != "" && m.Site != command.MainSite }
 		if slices.ContainsFunc(cl.Members, elsewhere) {
 			columns = siteColumns
 			_, _ = fmt.Fprintf(out, "the active site is %s\n", cl.Site)
@@ -171,7 +171,7 @@ func clusterStatus(c *call) error {
 }
 
 // stateOf returns a member's entry in the column STATE.
-func stateOf(m *admin.Member, leader uint64, resources []admin.Resources) string {
+func stateOf(m *adminapi.Member, leader uint64, resources []adminapi.Resources) string {
 	s := "down"
 	switch {
 	case m.Up && m.Node == leader:
@@ -179,7 +179,7 @@ func stateOf(m *admin.Member, leader uint64, resources []admin.Resources) string
 	case m.Up:
 		s = "up"
 	}
-	if admin.IsDrained(resources, m.Node) {
+	if adminapi.IsDrained(resources, m.Node) {
 		s += ", drained"
 	}
 	if m.Leaving {
@@ -189,7 +189,7 @@ func stateOf(m *admin.Member, leader uint64, resources []admin.Resources) string
 }
 
 // clientsOf returns a member's client URLs.
-func clientsOf(m *admin.Member) string {
+func clientsOf(m *adminapi.Member) string {
 	var urls []string
 	if m.AMQP != "" {
 		urls = append(urls, "amqp://"+m.AMQP)
@@ -205,7 +205,7 @@ func nodeID(c *cobra.Command, text string) (uint64, error) {
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
 		return id, nil
 	}
-	var cl admin.Cluster
+	var cl adminapi.Cluster
 	if err := callAPI(c, http.MethodGet, "/api/v1/cluster", nil, &cl); err != nil {
 		return 0, err
 	}
@@ -282,8 +282,8 @@ func removeMembers(c *cobra.Command, args []string) error {
 // confirmRemaining warns, and asks on a terminal, if too few of the members that would remain are up to form a
 // majority. A removal cannot be taken back, and that one is probably a mistake.
 func (c *call) confirmRemaining(removed []uint64) error {
-	var cl admin.Cluster
-	if callAPI(c.Command, http.MethodGet, admin.Path("cluster"), nil, &cl) != nil {
+	var cl adminapi.Cluster
+	if callAPI(c.Command, http.MethodGet, adminapi.Path("cluster"), nil, &cl) != nil {
 		return nil // the removal needs another permission, and reports its own errors
 	}
 	down, stuck := downAfterRemoval(cl.Members, removed)
@@ -297,11 +297,11 @@ func (c *call) confirmRemaining(removed []uint64) error {
 
 // downAfterRemoval returns the names of the remaining members that are down, and whether the others are too few for a
 // majority of one, three or five voters.
-func downAfterRemoval(members []admin.Member, removed []uint64) (down []string, stuck bool) {
+func downAfterRemoval(members []adminapi.Member, removed []uint64) (down []string, stuck bool) {
 	up := 0
 	for i := range members {
 		switch m := &members[i]; {
-		case m.Leaving || m.Role == admin.RoleStandby || slices.Contains(removed, m.Node):
+		case m.Leaving || m.Role == adminapi.RoleStandby || slices.Contains(removed, m.Node):
 		case m.Up:
 			up++
 		default:
@@ -343,7 +343,7 @@ func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
 	late := time.After(timeout)
 	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()
 	for {
-		var q admin.Quorum
+		var q adminapi.Quorum
 		err := callAPI(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
 		switch {
 		case err == nil && q.MayStop:
@@ -352,7 +352,7 @@ func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
 					`run "oncemq cluster undrain" on them`)
 			}
 			return printResult(c, q, "%s", q.Why)
-		case err != nil && admin.StatusOf(err) != http.StatusServiceUnavailable:
+		case err != nil && adminapi.StatusOf(err) != http.StatusServiceUnavailable:
 			return err
 		case err != nil:
 			q.Why = err.Error()
@@ -383,7 +383,7 @@ still votes and replicates the log. If all voters are drained, one of them leads
 		RunE: func(c *cobra.Command, _ []string) error { return drain(c, over, grace, timeout) },
 	}
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
-	c.Flags().DurationVar(&grace, "grace", admin.DefaultGrace, "how long a client may take to finish its messages")
+	c.Flags().DurationVar(&grace, "grace", adminapi.DefaultGrace, "how long a client may take to finish its messages")
 	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait after --over; 0 returns immediately")
 	return c
 }
@@ -405,10 +405,10 @@ func drain(c *cobra.Command, over, grace, timeout time.Duration) error {
 }
 
 // startDrain asks the node to drain. An older node refuses the key grace, which matters only if the user has given it.
-func startDrain(c *cobra.Command, over, grace time.Duration) (s admin.NodeService, err error) {
+func startDrain(c *cobra.Command, over, grace time.Duration) (s adminapi.NodeService, err error) {
 	body := map[string]string{"over": over.String(), "grace": grace.String()}
 	err = callAPI(c, http.MethodPost, "/api/v1/node/drain", body, &s)
-	if admin.StatusOf(err) == http.StatusBadRequest && !c.Flags().Changed("grace") {
+	if adminapi.StatusOf(err) == http.StatusBadRequest && !c.Flags().Changed("grace") {
 		delete(body, "grace")
 		err = callAPI(c, http.MethodPost, "/api/v1/node/drain", body, &s)
 	}
@@ -416,7 +416,7 @@ func startDrain(c *cobra.Command, over, grace time.Duration) (s admin.NodeServic
 }
 
 // awaitDrained drains the node, and waits until its clients and leadership have moved.
-func awaitDrained(c *cobra.Command, over, grace, timeout time.Duration) (s admin.NodeService, err error) {
+func awaitDrained(c *cobra.Command, over, grace, timeout time.Duration) (s adminapi.NodeService, err error) {
 	s, err = startDrain(c, over, grace)
 	late := time.After(over + timeout)
 	defer waiting(c.ErrOrStderr(), func() string { return "clients and leadership to move to other nodes" })()
@@ -444,12 +444,12 @@ func onlyCandidate(c *cobra.Command) bool {
 
 // otherVoters reports whether another voter is up, and whether one is also open to clients. In doubt, both are true.
 func otherVoters(c *cobra.Command) (up, open bool) {
-	var cl admin.Cluster
-	if callAPI(c, http.MethodGet, admin.Path("cluster"), nil, &cl) != nil {
+	var cl adminapi.Cluster
+	if callAPI(c, http.MethodGet, adminapi.Path("cluster"), nil, &cl) != nil {
 		return true, true
 	}
-	var answer struct{ Resources []admin.Resources }
-	path := admin.Path("cluster", admin.ResourcesList) + "?standbys=false"
+	var answer struct{ Resources []adminapi.Resources }
+	path := adminapi.Path("cluster", adminapi.ResourcesList) + "?standbys=false"
 	_ = callAPI(c, http.MethodGet, path, nil, &answer) // an old node lacks the route
 	isOther := func(node uint64) bool { return node != cl.Node }
 	up = slices.ContainsFunc(cl.OpenVoters(nil), isOther)
@@ -461,7 +461,7 @@ func undrainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "undrain", Short: "Let a drained node accept clients again", Args: noArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			var s admin.NodeService
+			var s adminapi.NodeService
 			if err := callAPI(c, http.MethodPost, "/api/v1/node/undrain", nil, &s); err != nil {
 				return err
 			}
@@ -479,7 +479,7 @@ clients reconnect elsewhere. Use it after a rolling restart has left most client
 "cluster status" shows the counts. It affects only the node that you ask, so run it on each node
 that is above the average.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			var r admin.Rebalanced
+			var r adminapi.Rebalanced
 			if err := callAPI(c, http.MethodPost, "/api/v1/node/rebalance", map[string]string{"over": over.String()},
 				&r); err != nil {
 				return err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/node"
@@ -125,7 +125,7 @@ that the new node can verify the cluster. The cluster stores only its hash.`,
 				}
 				want["replace"] = id
 			}
-			var t admin.JoinToken
+			var t adminapi.JoinToken
 			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
 				return err
 			}

@@ -8,13 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // namesOf returns the members' names, which needs no majority. It returns none if the node does not tell them.
-func namesOf(c *cobra.Command) admin.Names {
-	var cl admin.Cluster
-	_ = callAPI(c, http.MethodGet, admin.Path("cluster")+"?stale=true", nil, &cl) // the IDs are enough for a result
+func namesOf(c *cobra.Command) adminapi.Names {
+	var cl adminapi.Cluster
+	_ = callAPI(c, http.MethodGet, adminapi.Path("cluster")+"?stale=true", nil, &cl) // the IDs are enough for a result
 	return cl.Names()
 }
 
@@ -30,8 +30,8 @@ func namedError(c *cobra.Command, format string, args ...any) error {
 
 // withOwnView adds what the node itself knows to the error of a request that needed a majority.
 func (c *call) withOwnView(err error) error {
-	var status admin.Status
-	if admin.StatusOf(err) != http.StatusServiceUnavailable || c.get(admin.Path("status"), &status) != nil {
+	var status adminapi.Status
+	if adminapi.StatusOf(err) != http.StatusServiceUnavailable || c.get(adminapi.Path("status"), &status) != nil {
 		return err
 	}
 	var lines []string
@@ -39,7 +39,7 @@ func (c *call) withOwnView(err error) error {
 		lines = append(lines, missing+": start the missing nodes, or repair the network to them")
 	}
 	for _, alarm := range status.Alarms {
-		lines = append(lines, admin.Names{status.Node: status.Name}.Of(status.Node)+" reports: "+alarm)
+		lines = append(lines, adminapi.Names{status.Node: status.Name}.Of(status.Node)+" reports: "+alarm)
 	}
 	if len(lines) == 0 {
 		return err

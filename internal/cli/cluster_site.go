@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -25,7 +25,7 @@ cluster completes a switchover by itself, also after a crash or after --timeout.
 repeat the command. To call a switchover off, or to go back, name the other site.`,
 		func(c *call) error {
 			want := object{"site": c.args[0]}
-			if err := c.do(http.MethodPost, admin.Path("cluster", "switchover"), want, nil); err != nil {
+			if err := c.do(http.MethodPost, adminapi.Path("cluster", "switchover"), want, nil); err != nil {
 				return err
 			}
 			cl, err := c.awaitSite(c.args[0], 0, timeout)
@@ -40,13 +40,13 @@ repeat the command. To call a switchover off, or to go back, name the other site
 }
 
 // awaitSite waits until a site has all votes and all clients, on the given timeline or a later one.
-func (c *call) awaitSite(site string, timeline uint16, timeout time.Duration) (admin.Cluster, error) {
+func (c *call) awaitSite(site string, timeline uint16, timeout time.Duration) (adminapi.Cluster, error) {
 	defer waiting(c.ErrOrStderr(), func() string { return "the site " + site + " to take over" })()
-	pending := func(m admin.Member) bool { return m.Site != site && (m.Role == "voter" || m.Connections > 0) }
+	pending := func(m adminapi.Member) bool { return m.Site != site && (m.Role == "voter" || m.Connections > 0) }
 	for end := time.Now().Add(timeout); ; {
-		var cl admin.Cluster
-		err := c.get(admin.Path("cluster"), &cl)
-		switch status := admin.StatusOf(err); {
+		var cl adminapi.Cluster
+		err := c.get(adminapi.Path("cluster"), &cl)
+		switch status := adminapi.StatusOf(err); {
 		case status != 0 && status != http.StatusServiceUnavailable: // a node that reopens its data does not answer
 			return cl, err
 		case err != nil || cl.Timeline < timeline:
@@ -80,8 +80,8 @@ it first.`,
 }
 
 func promote(c *call, timeout time.Duration) error {
-	var p admin.Promotion
-	path := admin.Path("node", "promotion")
+	var p adminapi.Promotion
+	path := adminapi.Path("node", "promotion")
 	if err := c.get(path, &p); err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func promote(c *call, timeout time.Duration) error {
 }
 
 // promotionText tells the operator what a promotion keeps and what it may lose.
-func promotionText(p *admin.Promotion) string {
+func promotionText(p *adminapi.Promotion) string {
 	text := fmt.Sprintf("The site %s would start timeline %d with the data of %s, up to entry %d.\n"+
 		"Whatever the other site has confirmed after %s (%s ago) is lost.\n",
 		p.Site, p.Timeline, p.Name, p.Entry, p.Newest.Local().Format("2006-01-02 15:04:05.000 MST"),
@@ -124,7 +124,7 @@ func promotionText(p *admin.Promotion) string {
 }
 
 // lagText returns a member's entry in the column LAG.
-func lagText(l *admin.Lag) string {
+func lagText(l *adminapi.Lag) string {
 	if l == nil {
 		return ""
 	}

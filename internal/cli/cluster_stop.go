@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func prepareStopCommand() *cobra.Command {
@@ -20,7 +20,7 @@ clients, as when all are being stopped, it returns after --outage. Nodes that pr
 the same time take turns. "cluster undrain" ends the wait, with exit status 1.`,
 		func(c *call) error { return prepareStop(c, over, grace, outage) })
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
-	c.Flags().DurationVar(&grace, "grace", admin.DefaultGrace, "how long a client may take to finish its messages")
+	c.Flags().DurationVar(&grace, "grace", adminapi.DefaultGrace, "how long a client may take to finish its messages")
 	c.Flags().DurationVar(&outage, "outage", 15*time.Second, "how long to wait while no other node serves clients")
 	return c
 }
@@ -34,7 +34,7 @@ func prepareStop(c *call, over, grace, outage time.Duration) error {
 	for lastServed := time.Now(); ; {
 		v, err := readStopView(c)
 		switch {
-		case err != nil && admin.StatusOf(err) != http.StatusServiceUnavailable:
+		case err != nil && adminapi.StatusOf(err) != http.StatusServiceUnavailable:
 			return err
 		case err == nil && !v.service.Drained:
 			return namedError(c.Command, "node %d is not drained", v.service.Node)
@@ -44,7 +44,7 @@ func prepareStop(c *call, over, grace, outage time.Duration) error {
 			lastServed = time.Now()
 		case time.Since(lastServed) >= outage:
 			const why = "no other node serves clients, so none needs this one"
-			return c.printResult(admin.Quorum{MayStop: true, Why: why}, why)
+			return c.printResult(adminapi.Quorum{MayStop: true, Why: why}, why)
 		}
 		if !sleep(c.Context(), pollEvery) {
 			return c.Context().Err()
@@ -54,32 +54,32 @@ func prepareStop(c *call, over, grace, outage time.Duration) error {
 
 // stopView is what a node knows about the effect of stopping it. Reading it needs no majority.
 type stopView struct {
-	service admin.NodeService
-	quorum  admin.Quorum
-	cluster admin.Cluster
+	service adminapi.NodeService
+	quorum  adminapi.Quorum
+	cluster adminapi.Cluster
 	// answers has an item for each member that answered.
-	answers []admin.Resources
+	answers []adminapi.Resources
 }
 
 func readStopView(c *call) (v stopView, err error) {
-	if err = c.get(admin.Path("node"), &v.service); err != nil {
+	if err = c.get(adminapi.Path("node"), &v.service); err != nil {
 		return v, err
 	}
-	if err = c.get(admin.Path("cluster")+"?stale=true", &v.cluster); err != nil {
+	if err = c.get(adminapi.Path("cluster")+"?stale=true", &v.cluster); err != nil {
 		return v, err
 	}
-	v.answers, _, err = admin.List[admin.Resources](c.Context(), c.api, admin.Path("cluster", admin.ResourcesList),
-		admin.ResourcesList, v.withoutStandbys())
+	v.answers, _, err = adminapi.List[adminapi.Resources](c.Context(), c.api, adminapi.Path("cluster", adminapi.ResourcesList),
+		adminapi.ResourcesList, v.withoutStandbys())
 	if err != nil {
 		return v, err
 	}
-	err = c.get(admin.Path("node", "quorum"), &v.quorum)
+	err = c.get(adminapi.Path("node", "quorum"), &v.quorum)
 	return v, err
 }
 
 // withoutStandbys returns the query that leaves standbys out, because they neither vote nor serve clients.
 func (v *stopView) withoutStandbys() url.Values {
-	if !slices.ContainsFunc(v.cluster.Members, func(m admin.Member) bool { return m.Role == admin.RoleStandby }) {
+	if !slices.ContainsFunc(v.cluster.Members, func(m adminapi.Member) bool { return m.Role == adminapi.RoleStandby }) {
 		return nil // an older node does not know the parameter
 	}
 	return url.Values{"standbys": {"false"}}
@@ -99,7 +99,7 @@ func (v *stopView) majorityStays() bool {
 		voters++
 		if m.Node == v.service.Node {
 			votes = true
-		} else if slices.ContainsFunc(v.answers, func(r admin.Resources) bool {
+		} else if slices.ContainsFunc(v.answers, func(r adminapi.Resources) bool {
 			return r.Node == m.Node && !r.Behind && (!r.Drained || r.Node > v.service.Node)
 		}) {
 			staying++
@@ -110,7 +110,7 @@ func (v *stopView) majorityStays() bool {
 
 // othersServe reports whether another node accepts clients.
 func (v *stopView) othersServe() bool {
-	return slices.ContainsFunc(v.answers, func(r admin.Resources) bool {
+	return slices.ContainsFunc(v.answers, func(r adminapi.Resources) bool {
 		return r.Node != v.service.Node && !r.Drained && !r.Behind
 	})
 }

@@ -7,24 +7,24 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // stopViewOf builds the view of the node X among voters that serve (s), are drained (d), are behind (b) or are
 // down (-). L is X as a learner.
 func stopViewOf(nodes string) stopView {
-	v := stopView{quorum: admin.Quorum{MayStop: true, Why: "a majority stays"}}
+	v := stopView{quorum: adminapi.Quorum{MayStop: true, Why: "a majority stays"}}
 	for i, state := range nodes {
 		id, role, own := uint64(i+1), "voter", state == 'X' || state == 'L'
 		if own {
-			v.service = admin.NodeService{Node: id, Drained: true}
+			v.service = adminapi.NodeService{Node: id, Drained: true}
 		}
 		if state == 'L' {
 			role = "learner"
 		}
-		v.cluster.Members = append(v.cluster.Members, admin.Member{Node: id, Role: role})
+		v.cluster.Members = append(v.cluster.Members, adminapi.Member{Node: id, Role: role})
 		if state != '-' {
-			v.answers = append(v.answers, admin.Resources{Node: id, Drained: own || state == 'd', Behind: state == 'b'})
+			v.answers = append(v.answers, adminapi.Resources{Node: id, Drained: own || state == 'd', Behind: state == 'b'})
 		}
 	}
 	return v
@@ -58,11 +58,11 @@ func TestPrepareStopWaitsOnlyWhileOthersServe(t *testing.T) {
 			}
 			var answer any = v.service
 			switch r.URL.Path {
-			case admin.Path("cluster"):
+			case adminapi.Path("cluster"):
 				answer = v.cluster
-			case admin.Path("cluster", admin.ResourcesList):
-				answer = object{admin.ResourcesList: v.answers}
-			case admin.Path("node", "quorum"):
+			case adminapi.Path("cluster", adminapi.ResourcesList):
+				answer = object{adminapi.ResourcesList: v.answers}
+			case adminapi.Path("node", "quorum"):
 				answer = v.quorum
 				polls.Add(1)
 			}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func TestRemovalWarnsIfTheRestHasNoMajority(t *testing.T) {
@@ -25,9 +25,9 @@ func TestRemovalWarnsIfTheRestHasNoMajority(t *testing.T) {
 		{"uuudd", "1 4", ""},
 		{"uuuddd", "1", "down: d, e, f;"},
 	} {
-		var cl admin.Cluster
+		var cl adminapi.Cluster
 		for i, state := range tc.up {
-			cl.Members = append(cl.Members, admin.Member{Node: uint64(i + 1), Name: "abcdef"[i : i+1], Up: state == 'u'})
+			cl.Members = append(cl.Members, adminapi.Member{Node: uint64(i + 1), Name: "abcdef"[i : i+1], Up: state == 'u'})
 		}
 		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_ = json.NewEncoder(w).Encode(cl) // the command reports a broken answer

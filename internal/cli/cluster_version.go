@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
@@ -47,8 +48,8 @@ func finalize(c *call) error {
 			return err
 		}
 	}
-	var done admin.Finalized
-	if err := c.api.Call(c.Context(), http.MethodPost, admin.Path("cluster", "finalize"), nil, &done); err != nil {
+	var done adminapi.Finalized
+	if err := c.api.Call(c.Context(), http.MethodPost, adminapi.Path("cluster", "finalize"), nil, &done); err != nil {
 		return err
 	}
 	return show(c.Command, done, func(out io.Writer) error {
@@ -77,7 +78,7 @@ revoked. The cluster records who set the time, and every node logs it.`,
 					return config.Fault("to", to, "not a time", "an RFC 3339 time such as 2030-01-02T15:04:05Z")
 				}
 			}
-			var done admin.TimeSet
+			var done adminapi.TimeSet
 			body := map[string]string{"to": to, "by": admin.WhoAmI()}
 			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/set-time", body, &done); err != nil {
 				return err

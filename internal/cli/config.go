@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/node"
 )
@@ -110,8 +110,8 @@ func configCommand() *cobra.Command {
 		onNode("diff", "Compare the settings file with a running node's settings", diffConfig),
 		onNode("reload", "Reload a running node's settings, like SIGHUP\nIf any setting is invalid, nothing changes.",
 			func(c *call) error {
-				var done admin.Reloaded
-				if err := c.do(http.MethodPost, admin.Path("reload"), nil, &done); err != nil {
+				var done adminapi.Reloaded
+				if err := c.do(http.MethodPost, adminapi.Path("reload"), nil, &done); err != nil {
 					return err
 				}
 				return c.printResult(done, "changed: %s\nneeds a restart: %s", cmp.Or(strings.Join(done.Changed, ", "),
@@ -119,8 +119,8 @@ func configCommand() *cobra.Command {
 			}))
 }
 
-func (c *call) running() ([]admin.Setting, error) {
-	all, _, err := admin.List[admin.Setting](c.Context(), c.api, admin.Path("node", "config"), "settings", nil)
+func (c *call) running() ([]adminapi.Setting, error) {
+	all, _, err := adminapi.List[adminapi.Setting](c.Context(), c.api, adminapi.Path("node", "config"), "settings", nil)
 	return all, err
 }
 
@@ -134,12 +134,12 @@ func showConfig(c *call) error {
 	if c.is("origin") {
 		columns = "name value origin reloads"
 	}
-	omitted := func(s admin.Setting) bool { return s.Origin == config.FromDefault && !c.is("effective") }
+	omitted := func(s adminapi.Setting) bool { return s.Origin == config.FromDefault && !c.is("effective") }
 	return c.settingsTable(slices.DeleteFunc(node.ShowSettings(values), omitted), columns)
 }
 
 // settingsTable prints settings. JSON and YAML, which programs read, have the rows as they are.
-func (c *call) settingsTable(all []admin.Setting, columns string) error {
+func (c *call) settingsTable(all []adminapi.Setting, columns string) error {
 	if format := c.text("output"); format != "json" && format != "yaml" {
 		all = readableSettings(all)
 	}
@@ -147,14 +147,14 @@ func (c *call) settingsTable(all []admin.Setting, columns string) error {
 }
 
 // readableSettings sorts by subject, and fills in the defaults. A description is in parentheses.
-func readableSettings(all []admin.Setting) []admin.Setting {
+func readableSettings(all []adminapi.Setting) []adminapi.Setting {
 	rank := map[string]int{}
 	for _, subject := range config.Subjects() {
 		for _, s := range subject.Settings {
 			rank[s.Name] = len(rank)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b admin.Setting) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
+	slices.SortStableFunc(all, func(a, b adminapi.Setting) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
 	for i, s := range all {
 		if s.Value != "" || s.Origin != config.FromDefault {
 			continue

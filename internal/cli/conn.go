@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 const (
@@ -40,7 +40,7 @@ func connCommand() *cobra.Command {
 		}),
 		destructive(verb("close ID", "Close a connection as if its node had failed; clients with failover reconnect",
 			func(c *call, x object) error {
-				return c.change(http.MethodDelete, admin.Path("connections", c.args[0]), fmt.Sprintf(
+				return c.change(http.MethodDelete, adminapi.Path("connections", c.args[0]), fmt.Sprintf(
 					"the connection of %s, client %q,", x["user"], x["client"]), "closed")
 			})))
 }

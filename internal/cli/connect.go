@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -116,11 +116,11 @@ func findListeners(c *cobra.Command, t target) (string, error) {
 		return "amqp://" + viaLoopback(listen.Text), nil
 	}
 	api, err := clientOf(c)
-	var cl admin.Cluster
+	var cl adminapi.Cluster
 	if err == nil {
-		err = api.Call(c.Context(), http.MethodGet, admin.Path("cluster"), nil, &cl)
+		err = api.Call(c.Context(), http.MethodGet, adminapi.Path("cluster"), nil, &cl)
 	}
-	switch status := admin.StatusOf(err); {
+	switch status := adminapi.StatusOf(err); {
 	case err == nil:
 	case status != http.StatusForbidden && status != http.StatusUnauthorized:
 		return "", err
@@ -139,7 +139,7 @@ func findListeners(c *cobra.Command, t target) (string, error) {
 
 // memberURLs returns an address list of the members, beginning with the one that answered. Members on different
 // machines may advertise the same loopback address, so those are used only if the cluster is on this machine.
-func memberURLs(cl *admin.Cluster, local, preferTLS bool) string {
+func memberURLs(cl *adminapi.Cluster, local, preferTLS bool) string {
 	var plain, secure []string
 	for _, answered := range []bool{true, false} {
 		for _, m := range cl.Members {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -171,7 +171,7 @@ func addContext(c *call, all *contexts) (err error) {
 			t[f[0]] = value
 		}
 	}
-	if token, err := tokenIn(c.Command, t["admin-token-file"]); err == nil && len(addrs) > 1 && admin.IsNodeToken(token) {
+	if token, err := tokenIn(c.Command, t["admin-token-file"]); err == nil && len(addrs) > 1 && adminapi.IsNodeToken(token) {
 		notice(c.ErrOrStderr(), "only one node accepts the token in %s, so this context cannot fail over; "+
 			"create a token for all nodes with \"oncemq token add\"", t["admin-token-file"])
 	}

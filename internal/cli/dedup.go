@@ -9,15 +9,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 func dedupCommand() *cobra.Command {
-	path := func(c *call) string { return admin.Path("queues", c.args[0], "duplicates") }
+	path := func(c *call) string { return adminapi.Path("queues", c.args[0], "duplicates") }
 	lookup := onCluster("show ADDRESS", "Show how many duplicate IDs an address remembers, or look one up",
 		func(c *call) error {
-			var d admin.DuplicateIDs
+			var d adminapi.DuplicateIDs
 			if err := c.get(path(c)+"?id="+url.QueryEscape(c.text("id")), &d); err != nil {
 				return err
 			}
@@ -31,7 +31,7 @@ a dead letter. Policies set how many IDs an address remembers, for how long, and
 such messages instead; see "oncemq policy".`, lookup,
 		destructive(onCluster("clear ADDRESS", "Forget all of an address's duplicate IDs, so that they can be stored again",
 			func(c *call) error {
-				var d admin.DuplicateIDs
+				var d adminapi.DuplicateIDs
 				if c.is("dry-run") {
 					if err := c.get(path(c), &d); err != nil {
 						return err
@@ -39,7 +39,7 @@ such messages instead; see "oncemq policy".`, lookup,
 					return c.printResult(object{"removed": d.IDs, "dry_run": true}, "%s would forget %d duplicate ids",
 						c.args[0], d.IDs)
 				}
-				var done admin.Done
+				var done adminapi.Done
 				if err := c.do(http.MethodDelete, path(c), nil, &done); err != nil {
 					return err
 				}
@@ -47,7 +47,7 @@ such messages instead; see "oncemq policy".`, lookup,
 			})))
 }
 
-func printDuplicates(out io.Writer, d *admin.DuplicateIDs, id string) error {
+func printDuplicates(out io.Writer, d *adminapi.DuplicateIDs, id string) error {
 	limit := fmt.Sprintf("of at most %d", d.MaxIDs)
 	if d.MaxIDs == state.NoIDLimit {
 		limit = "of as many as fit into memory"

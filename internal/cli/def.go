@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -42,7 +43,7 @@ func defCommand() *cobra.Command {
 }
 
 func exportDefinitions(c *call) error {
-	from := func(api admin.Client) error {
+	from := func(api adminapi.Client) error {
 		f, err := definitions.Export(c.Context(), api)
 		if err != nil {
 			return err
@@ -113,7 +114,7 @@ func applyDefinitions(c *call, really bool) error {
 		err = allowRemovals(c, changes)
 	}
 	if err == nil && really {
-		err = c.confirmPolicies(func(all []admin.Policy) []admin.Policy { return definitions.Policies(all, changes) })
+		err = c.confirmPolicies(func(all []adminapi.Policy) []adminapi.Policy { return definitions.Policies(all, changes) })
 	}
 	if err != nil {
 		return err

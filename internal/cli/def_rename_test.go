@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 )
 
@@ -13,13 +13,13 @@ func TestMessageTakesARouteOnceAtEveryStepOfItsRenaming(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
 	o.all("queue create a", "queue create b", "route add old --from a --to b")
-	api := admin.Client{Addr: o.admin}
+	api := adminapi.Client{Addr: o.admin}
 	have, err := definitions.Export(t.Context(), api)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := *have
-	want.Routes = map[string]admin.RouteSpec{"new": have.Routes["old"]}
+	want.Routes = map[string]adminapi.RouteSpec{"new": have.Routes["old"]}
 	changes, _, err := definitions.Diff(have, &want, true)
 	if err != nil || len(changes) != 2 {
 		t.Fatal(changes, err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // apply applies a definitions file with that text, and returns the output.
@@ -24,7 +24,7 @@ func (o operator) apply(code int, text, flags string) string {
 func (o operator) wantSubscriptions(want ...string) {
 	o.Helper()
 	var got []string
-	for _, s := range decoded[struct{ Subscriptions []admin.Subscription }](o, "sub ls").Subscriptions {
+	for _, s := range decoded[struct{ Subscriptions []adminapi.Subscription }](o, "sub ls").Subscriptions {
 		got = append(got, strings.TrimSpace(s.Name+" "+s.SelectorText))
 	}
 	slices.Sort(got)
@@ -144,7 +144,7 @@ func TestFileWithAnotherUserHandsTheSubscriptionOver(t *testing.T) {
 	wantOwners := func(want string) {
 		t.Helper()
 		got := ""
-		for _, s := range decoded[struct{ Subscriptions []admin.Subscription }](o, "sub ls").Subscriptions {
+		for _, s := range decoded[struct{ Subscriptions []adminapi.Subscription }](o, "sub ls").Subscriptions {
 			got += fmt.Sprint(s.User, " ", s.Depth, ";")
 		}
 		if got != want {

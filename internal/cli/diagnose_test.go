@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func diagnosisRoutesMatchTheCommands(o operator, n testNode) {
@@ -34,7 +34,7 @@ func diagnosisRoutesMatchTheCommands(o operator, n testNode) {
 		var ofCommand, ofRoute object
 		decoder := json.NewDecoder(strings.NewReader(printed))
 		decoder.UseNumber()
-		err := admin.Call(o.Context(), n.admin, http.MethodGet, "/api/v1/"+c.path, nil, &ofRoute)
+		err := adminapi.Call(o.Context(), n.admin, http.MethodGet, "/api/v1/"+c.path, nil, &ofRoute)
 		if err = errors.Join(err, decoder.Decode(&ofCommand)); err != nil {
 			o.Fatalf("%s: %v", c.line, err)
 		}
@@ -49,11 +49,11 @@ func diagnosisRoutesMatchTheCommands(o operator, n testNode) {
 	}
 	// The texts of these change with time.
 	for path, want := range map[string]string{
-		"queues/diag.b/check?max-depth=1": admin.CheckCritical, "queues/diag.b/check?max-age=1d": admin.CheckOK,
-		"checks/disk?min-free=101": admin.CheckCritical,
+		"queues/diag.b/check?max-depth=1": adminapi.CheckCritical, "queues/diag.b/check?max-age=1d": adminapi.CheckOK,
+		"checks/disk?min-free=101": adminapi.CheckCritical,
 	} {
-		var f admin.Finding
-		if err := admin.Call(o.Context(), n.admin, http.MethodGet, "/api/v1/"+path, nil, &f); f.Status != want {
+		var f adminapi.Finding
+		if err := adminapi.Call(o.Context(), n.admin, http.MethodGet, "/api/v1/"+path, nil, &f); f.Status != want {
 			o.Errorf("%s: %+v, %v; want %s", path, f, err, want)
 		}
 	}
@@ -69,8 +69,8 @@ func diagnosisRoutesRefuseBadRequests(o operator, n testNode) {
 		"checks/cert?days=many": 400, "trace/chain": 400, "trace/chain?message-id=1&in=(": 400,
 		"trace/chain?message-id=1&max-steps=2001": 400,
 	} {
-		err := admin.Call(o.Context(), n.admin, http.MethodGet, "/api/v1/"+path, nil, nil)
-		if admin.StatusOf(err) != want {
+		err := adminapi.Call(o.Context(), n.admin, http.MethodGet, "/api/v1/"+path, nil, nil)
+		if adminapi.StatusOf(err) != want {
 			o.Errorf("%s: %v, want status %d", path, err, want)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -37,7 +37,7 @@ retry does their work twice. They go on like a new send, through routes and to a
 			queueColumns, []string{`name~^DLQ\.`}, listDeadLetterQueues),
 		withSelection(onCluster("browse QUEUE", "List dead letters", func(c *call) error {
 			c.suggestDeadLetterQueue(c.args[0])
-			return c.browse(admin.Browse{Queue: c.args[0]},
+			return c.browse(adminapi.Browse{Queue: c.args[0]},
 				"position id from reason description body | properties bytes arrived")
 		}), 20),
 		withSelection(onCluster("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
@@ -48,11 +48,11 @@ retry does their work twice. They go on like a new send, through routes and to a
 // listDeadLetterQueues keeps the targets of policies out of the rows. Scripts purge those, and a target may hold live
 // work.
 func listDeadLetterQueues(c *call, query url.Values) (shown, total int, err error) {
-	rows, total, err := admin.List[object](c.Context(), c.api, admin.Path("queues"), "queues", query)
+	rows, total, err := adminapi.List[object](c.Context(), c.api, adminapi.Path("queues"), "queues", query)
 	if err != nil {
 		return 0, 0, err
 	}
-	targets, _, err := admin.List[admin.Queue](c.Context(), c.api, admin.Path("dead-letter-targets"), "queues", nil)
+	targets, _, err := adminapi.List[adminapi.Queue](c.Context(), c.api, adminapi.Path("dead-letter-targets"), "queues", nil)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -72,7 +72,7 @@ func listDeadLetterQueues(c *call, query url.Values) (shown, total int, err erro
 
 func explain(c *call) error {
 	result, err := diagnose.Service{}.DeadLetters(
-		c.Context(), c.api, c.args[0], c.text("selector"), c.number("limit"), admin.Scan{})
+		c.Context(), c.api, c.args[0], c.text("selector"), c.number("limit"), adminapi.Scan{})
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func retry(c *call) error {
 	matched := false
 	returned := false
 	var maybeRepeats uint64
-	err = c.move(c.args[0], func(m *admin.Message) (to destination) {
+	err = c.move(c.args[0], func(m *adminapi.Message) (to destination) {
 		d := diagnose.LastDeath(diagnose.Deaths(m))
 		reasons[d.Reason], sources[d.Queue] = true, true
 		if d.Reason != cmp.Or(c.text("reason"), d.Reason) || d.Queue != cmp.Or(c.text("from"), d.Queue) ||
@@ -143,8 +143,8 @@ func retryOne(c *call, origins *diagnose.Origins) error {
 	if len(positions) > 1 || c.Flags().Changed("from") || c.Flags().Changed("description") {
 		return fmt.Errorf("%w: --position names one dead letter, without --from or --description", config.ErrUsage)
 	}
-	var death admin.Death
-	err = c.withMessageAt(c.args[0], positions[0], func(m *admin.Message) error {
+	var death adminapi.Death
+	err = c.withMessageAt(c.args[0], positions[0], func(m *adminapi.Message) error {
 		death = diagnose.LastDeath(diagnose.Deaths(m))
 		return nil
 	})
@@ -174,7 +174,7 @@ func (c *call) warnOfRepeats(n uint64) {
 
 // suggestDeadLetterQueue helps a user who has named a queue in place of its dead-letter queue.
 func (c *call) suggestDeadLetterQueue(name string) {
-	if q, err := c.address(admin.KindQueue, "DLQ."+name); err == nil && q.Depth > 0 {
+	if q, err := c.address(adminapi.KindQueue, "DLQ."+name); err == nil && q.Depth > 0 {
 		c.PrintErrf("warning: the dead letters of %s are in %s\n",
 			quoteIfUnsafe(name), quoteIfUnsafe(q.Name))
 	}

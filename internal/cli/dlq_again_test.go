@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -17,13 +17,13 @@ func TestRepeatedRetryLeavesWhatHasFailedAgain(t *testing.T) {
 	}
 	p.send("payouts", oncemq.NewText("shows that the last rejection has been applied"))
 	testkit.Must(t, p.receive().Accept(t.Context()))
-	api, letters := admin.Client{Addr: p.admin}, admin.Path("queues", "DLQ.payouts")
-	var shown admin.DeadLetters
+	api, letters := adminapi.Client{Addr: p.admin}, adminapi.Path("queues", "DLQ.payouts")
+	var shown adminapi.DeadLetters
 	testkit.Must(t, api.Call(t.Context(), http.MethodGet, letters+"/dead-letters", nil, &shown))
 
 	for _, want := range []uint64{3, 0} {
-		var done admin.Retried
-		retry := admin.Retry{Limit: 100, End: shown.End}
+		var done adminapi.Retried
+		retry := adminapi.Retry{Limit: 100, End: shown.End}
 		testkit.Must(t, api.Call(t.Context(), http.MethodPost, letters+"/retry", retry, &done))
 		if done.Messages != want {
 			t.Fatalf("%d messages were moved back, want %d", done.Messages, want)

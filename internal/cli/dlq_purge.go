@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 )
 
@@ -18,7 +18,7 @@ The command refuses an ordinary queue, so that "orders" in place of "DLQ.orders"
 		if err := c.requireDeadLetterQueue(c.args[0]); err != nil {
 			return err
 		}
-		return c.purgeAddress(admin.KindQueue, c.args[0])
+		return c.purgeAddress(adminapi.KindQueue, c.args[0])
 	}))
 }
 
@@ -28,27 +28,27 @@ func (c *call) requireDeadLetterQueue(name string) error {
 	if strings.HasPrefix(name, "DLQ.") {
 		return nil
 	}
-	if _, err := c.peek(admin.KindQueue, name); err != nil {
+	if _, err := c.peek(adminapi.KindQueue, name); err != nil {
 		return err
 	}
 	live := false
-	_, err := c.api.Browse(c.Context(), admin.Browse{Queue: name, NoBodies: true}, func(m *admin.Message) error {
+	_, err := c.api.Browse(c.Context(), adminapi.Browse{Queue: name, NoBodies: true}, func(m *adminapi.Message) error {
 		// A dead letter that was retried is live again in the queue where it failed.
 		last := diagnose.LastDeath(diagnose.Deaths(m))
 		live = live || last.Reason == "" || last.Reason == "moved" || last.Queue == name
 		return nil
 	})
-	if err != nil && admin.StatusOf(err) != http.StatusForbidden {
+	if err != nil && adminapi.StatusOf(err) != http.StatusForbidden {
 		return err
 	}
 	if !live {
 		return nil
 	}
-	policies, err := list[admin.Policy](c, "policies")
-	if err != nil && admin.StatusOf(err) != http.StatusForbidden {
+	policies, err := list[adminapi.Policy](c, "policies")
+	if err != nil && adminapi.StatusOf(err) != http.StatusForbidden {
 		return err
 	}
-	if slices.ContainsFunc(policies, func(p admin.Policy) bool { return p.Settings["dead-letter-address"] == name }) {
+	if slices.ContainsFunc(policies, func(p adminapi.Policy) bool { return p.Settings["dead-letter-address"] == name }) {
 		return nil
 	}
 	return fmt.Errorf("%q is not a dead-letter queue; nothing was changed: its dead letters go to %q by default, "+

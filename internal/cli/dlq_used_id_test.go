@@ -5,16 +5,16 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // Such a dead letter may be a repeat, so neither the command nor the console's request retries it unasked.
 func TestUsedIDIsRetriedOnlyByItsReason(t *testing.T) {
 	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
-	retry := func(queue string, reason *string) (done admin.Retried) {
-		testkit.Must(t, admin.Call(t.Context(), o.admin, http.MethodPost, admin.Path("queues", queue, "retry"),
-			admin.Retry{Reason: reason, Limit: 10}, &done))
+	retry := func(queue string, reason *string) (done adminapi.Retried) {
+		testkit.Must(t, adminapi.Call(t.Context(), o.admin, http.MethodPost, adminapi.Path("queues", queue, "retry"),
+			adminapi.Retry{Reason: reason, Limit: 10}, &done))
 		return done
 	}
 	for _, line := range []string{"queue create orders", "topic create paid", "sub create paid a", "sub create paid b"} {

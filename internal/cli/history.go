@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/input"
 )
 
 // historyLines returns the lines of "queue info" that say how far back a history reaches, if there is one.
-func historyLines(h *admin.QueueHistory) []string {
+func historyLines(h *adminapi.QueueHistory) []string {
 	if h == nil {
 		return nil
 	}
@@ -25,7 +25,7 @@ func historyLines(h *admin.QueueHistory) []string {
 }
 
 // warnIfKept tells an operator who removes messages from q, which may be nil, that they are not erased.
-func (c *call) warnIfKept(q *admin.Queue) {
+func (c *call) warnIfKept(q *adminapi.Queue) {
 	if q == nil || q.History == nil || q.History.Name == q.Name || q.Depth+q.History.Records == 0 {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func (o operator) must(err error) {
@@ -32,7 +32,7 @@ func decoded[T any](o operator, line string) (answer T) {
 func (o operator) wantBodies(queue, want string) {
 	o.Helper()
 	var bodies []string
-	for _, m := range decoded[admin.Previews](o, "msg browse "+queue).Messages {
+	for _, m := range decoded[adminapi.Previews](o, "msg browse "+queue).Messages {
 		bodies = append(bodies, m.Body)
 		if time.Since(m.Arrived).Abs() > time.Hour {
 			o.Errorf("%s arrived at %v", m.Body, m.Arrived)
@@ -76,15 +76,15 @@ func positionsNameTheirMessages(o operator, n testNode) {
 	o.wantBodies("at.q", "urgent a d")
 	o.wantBodies("at.to", "d a b")
 	wantText(o.T, "a gone message", o.run(exitFailed, "msg rm at.q --position 3,4 --yes"), "at 1 of 2 positions")
-	urgent := decoded[admin.Previews](o, "msg browse at.q").Messages[0].Position
+	urgent := decoded[adminapi.Previews](o, "msg browse at.q").Messages[0].Position
 	o.all("msg rm at.q --yes --position " + urgent)
 	o.wantBodies("at.q", "a")
 }
 
 func positionsOfAnotherIncarnationAreRefused(o operator, n testNode) {
 	o.all("queue create again", "msg send again old")
-	var page admin.Previews
-	o.must(admin.Call(o.Context(), n.admin, http.MethodGet, admin.Path("queues", "again", "previews"), nil, &page))
+	var page adminapi.Previews
+	o.must(adminapi.Call(o.Context(), n.admin, http.MethodGet, adminapi.Path("queues", "again", "previews"), nil, &page))
 	line := "msg rm again --yes --position 1 --incarnation " + page.Incarnation
 	o.all(line, "queue rm again", "queue create again", "msg send again new")
 	wantText(o.T, line, o.run(exitFailed, line), "recreated")
@@ -98,14 +98,14 @@ func listsShowSocketsAndSelectors(o operator, n testNode) {
 	o.all("msg send socket.q -p n=2 " + strings.Repeat("x", 50_000))
 	_, err = r.Receive(o.Context())
 	o.must(err)
-	c := decoded[struct{ Connections []admin.Connection }](o, "conn ls --where client=socket").Connections[0]
+	c := decoded[struct{ Connections []adminapi.Connection }](o, "conn ls --where client=socket").Connections[0]
 	host, _, err := net.SplitHostPort(c.Address)
 	if err != nil || !net.ParseIP(host).IsLoopback() || strings.HasSuffix(n.url, c.Address) ||
 		time.Since(c.Since).Abs() > time.Hour || c.BytesOut < 50_000 || c.BytesIn == 0 || c.BytesIn > 10_000 {
 		o.Errorf("%+v", c)
 	}
 	wantText(o.T, "conn info", o.run(exitOK, "conn info "+c.ID), c.Address, "n > 1 AND m IS NULL")
-	x := decoded[struct{ Resources []admin.Resources }](o, "cluster status").Resources
+	x := decoded[struct{ Resources []adminapi.Resources }](o, "cluster status").Resources
 	if len(x) != 1 || x[0].MemoryUsed < 1<<20 || x[0].MemoryLimit == 0 || x[0].DiskFree > x[0].DiskTotal {
 		o.Errorf("%+v", x)
 	}
@@ -132,7 +132,7 @@ func missingRecordIsExplained(o operator, n testNode) {
 	}
 	unused := "tx show " + ids[0][:32] + "/99"
 	wantText(o.T, unused, o.run(exitOK, unused), "no record of it yet", "never have begun", "Client.Outcome")
-	if got := decoded[admin.Outcome](o, unused); got.State != "open" || got.Why != admin.WhyOpen {
+	if got := decoded[adminapi.Outcome](o, unused); got.State != "open" || got.Why != adminapi.WhyOpen {
 		o.Errorf("%+v", got)
 	}
 	wantText(o.T, "an XID", o.run(exitFailed, "tx show sale-0"), "An XID is listed from its prepare")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/input"
 )
 
@@ -16,7 +16,7 @@ func leftoverCommand() *cobra.Command {
 	remove := destructive(onCluster("rm USER", "Remove a user's leftovers", func(c *call) error {
 		return removeLeftovers(c, idle)
 	}))
-	remove.Flags().DurationVar(&idle, "idle", admin.DefaultLeftoverIdle, "remove only those unused for this long")
+	remove.Flags().DurationVar(&idle, "idle", adminapi.DefaultLeftoverIdle, "remove only those unused for this long")
 	return noun("leftover", `List and remove what clients have left behind
 The cluster keeps the sessions, transaction tokens and resend windows of a client that did not
 close for up to two days, in case it comes back. Remove them only if their clients are gone: one
@@ -35,10 +35,10 @@ func removeLeftovers(c *call, idle time.Duration) error {
 	if err != nil {
 		return err
 	}
-	path := admin.Path("leftovers", user) + "?" + url.Values{"idle": {idle.String()}}.Encode()
-	total := admin.RemovedLeftovers{User: user, More: true}
+	path := adminapi.Path("leftovers", user) + "?" + url.Values{"idle": {idle.String()}}.Encode()
+	total := adminapi.RemovedLeftovers{User: user, More: true}
 	for total.More {
-		var batch admin.RemovedLeftovers
+		var batch adminapi.RemovedLeftovers
 		if err := c.do(http.MethodDelete, path, nil, &batch); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -27,7 +27,7 @@ func limitCommand() *cobra.Command {
 	c := noun("limit", "Manage per-user limits and quotas"+aboutLimits,
 		lister("users", "List the users' limits and their current usage", "name limits usage"),
 		onCluster("set USER LIMIT=N...", "Set limits; 0 means no limit"+aboutLimits, func(c *call) error {
-			return c.editAccess(func(a *admin.Access) error {
+			return c.editAccess(func(a *adminapi.Access) error {
 				for _, arg := range c.args[1:] {
 					if err := setLimit(&a.Limits, arg); err != nil {
 						return err
@@ -37,7 +37,7 @@ func limitCommand() *cobra.Command {
 			})
 		}),
 		destructive(onCluster("rm USER", "Remove all of a user's limits", func(c *call) error {
-			return c.editAccess(func(a *admin.Access) error { a.Limits = admin.Limits{}; return nil })
+			return c.editAccess(func(a *adminapi.Access) error { a.Limits = adminapi.Limits{}; return nil })
 		})))
 	c.Aliases = []string{"quota"}
 	return c
@@ -56,7 +56,7 @@ func limitValue(name, text string) (uint64, error) {
 }
 
 // setLimit reads NAME=VALUE into l.
-func setLimit(l *admin.Limits, arg string) error {
+func setLimit(l *adminapi.Limits, arg string) error {
 	small := map[string]*uint32{
 		"connections": &l.Connections, "links": &l.Links, "message-bytes": &l.MessageBytes,
 		"queues": &l.Queues, "send-rate": &l.SendRate,

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/cli/export"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
@@ -42,7 +42,7 @@ func msgCommand() *cobra.Command {
 		if c.byPosition() {
 			return c.movePositions(c.args[0], d)
 		}
-		return c.move(c.args[0], func(*admin.Message) destination { return d })
+		return c.move(c.args[0], func(*adminapi.Message) destination { return d })
 	}
 	mover := func(use, about string) *cobra.Command {
 		c := withPositions(destructive(withSelection(onCluster(use, about, to), 0)))
@@ -91,12 +91,12 @@ var errEnough = errors.New("enough")
 // scan calls each for the messages that b and --selector select, until each has taken --limit of them. It calls
 // flush, which may be nil, after each slice.
 func (c *call) scan(
-	b admin.Browse, each func(*admin.Message) (taken bool, err error), flush func(admin.Slice) error,
+	b adminapi.Browse, each func(*adminapi.Message) (taken bool, err error), flush func(adminapi.Slice) error,
 ) error {
 	b.Selector = cmp.Or(b.Selector, c.text("selector"))
 	warned, matched := false, false
 	for left := cmp.Or(c.number("limit"), math.MaxUint64); left > 0; {
-		slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
+		slice, err := c.api.Browse(c.Context(), b, func(m *adminapi.Message) error {
 			matched = true
 			if left == 0 {
 				return nil
@@ -140,7 +140,7 @@ func getMessage(c *call) error {
 		return err
 	}
 	var line json.RawMessage
-	err = c.withMessageAt(c.args[0], position, func(m *admin.Message) (err error) {
+	err = c.withMessageAt(c.args[0], position, func(m *adminapi.Message) (err error) {
 		line, err = export.LineWithArrival(c.args[0], m)
 		return err
 	})
@@ -152,7 +152,7 @@ func getMessage(c *call) error {
 
 func countMessages(c *call) error {
 	by, counts := c.text("by"), map[string]int{}
-	err := c.scan(admin.Browse{Queue: c.args[0], NoBodies: by == ""}, func(m *admin.Message) (bool, error) {
+	err := c.scan(adminapi.Browse{Queue: c.args[0], NoBodies: by == ""}, func(m *adminapi.Message) (bool, error) {
 		value := ""
 		if v := diagnose.Parse(m).Properties[by]; v != nil {
 			value = fmt.Sprint(v)
@@ -174,23 +174,23 @@ func countMessages(c *call) error {
 }
 
 func receive(c *call) error {
-	if _, err := c.peek(admin.KindQueue, c.args[0]); err != nil {
+	if _, err := c.peek(adminapi.KindQueue, c.args[0]); err != nil {
 		return err
 	}
-	b := admin.Browse{Queue: c.args[0]}
-	first, err := c.api.Browse(c.Context(), admin.Browse{Queue: b.Queue, NoBodies: true},
-		func(*admin.Message) error { return nil })
+	b := adminapi.Browse{Queue: c.args[0]}
+	first, err := c.api.Browse(c.Context(), adminapi.Browse{Queue: b.Queue, NoBodies: true},
+		func(*adminapi.Message) error { return nil })
 	if err != nil {
 		return err
 	}
 	b.Incarnation = first.Incarnation
 	none := fmt.Errorf("no message is waiting in %s", b.Queue)
-	err = c.scan(b, func(m *admin.Message) (bool, error) {
+	err = c.scan(b, func(m *adminapi.Message) (bool, error) {
 		line, err := export.LineAsSent(b.Queue, m)
 		if err != nil || m.Held || m.Delayed || m.GroupLocked {
 			return false, err
 		}
-		removed, err := c.moveOnce(b.Queue, admin.Move{Incarnation: b.Incarnation, Positions: []uint64{m.Position}})
+		removed, err := c.moveOnce(b.Queue, adminapi.Move{Incarnation: b.Incarnation, Positions: []uint64{m.Position}})
 		if removed.Messages == 0 {
 			return false, err // without an error, a consumer took it first
 		}
@@ -265,10 +265,10 @@ func sendCommand() *cobra.Command {
 	return c
 }
 
-func (c *call) send(address string, m *oncemq.Message) (done admin.Done, err error) {
+func (c *call) send(address string, m *oncemq.Message) (done adminapi.Done, err error) {
 	encoded, err := m.MarshalBinary()
 	if err == nil {
-		err = c.do(http.MethodPost, admin.Path("queues", address, "messages"), admin.Send{Encoded: encoded}, &done)
+		err = c.do(http.MethodPost, adminapi.Path("queues", address, "messages"), adminapi.Send{Encoded: encoded}, &done)
 	}
 	return done, err
 }

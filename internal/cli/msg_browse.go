@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -37,11 +37,11 @@ func browseMessages(c *call) error {
 	if err := cmp.Or(sinceErr, untilErr); err != nil {
 		return err
 	}
-	b := admin.Browse{Queue: c.args[0], Narrow: admin.Narrowing{
+	b := adminapi.Browse{Queue: c.args[0], Narrow: adminapi.Narrowing{
 		Since: since, Until: until, NewestFirst: c.is("newest-first"), Subscription: c.text("id"),
 	}}
 	if topic, name, ok := cutSubscription(b.Queue); ok && !command.IsTemporary(b.Queue) {
-		s, err := findOne[admin.Subscription](c, "subscription "+name, "subscriptions",
+		s, err := findOne[adminapi.Subscription](c, "subscription "+name, "subscriptions",
 			"topic="+topic, "name="+name, exactly("id", c.text("id")))
 		if err != nil {
 			return err
@@ -61,12 +61,12 @@ func cutSubscription(address string) (topic, name string, ok bool) {
 	return topic, name, ok
 }
 
-func (c *call) browse(b admin.Browse, columns string) error {
+func (c *call) browse(b adminapi.Browse, columns string) error {
 	if _, isHistory := command.CutHistory(b.Queue); isHistory {
 		columns = recordColumns
 	}
-	var rows []admin.MessageSummary
-	if err := c.scan(b, func(m *admin.Message) (bool, error) {
+	var rows []adminapi.MessageSummary
+	if err := c.scan(b, func(m *adminapi.Message) (bool, error) {
 		rows = append(rows, diagnose.Summarize(b.Queue, m))
 		return true, nil
 	}, nil); err != nil {

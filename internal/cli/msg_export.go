@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cli/export"
@@ -62,7 +63,7 @@ and durable subscription, with a script import.sh that loads them into a new clu
 			if err != nil {
 				return err
 			}
-			browse := admin.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}
+			browse := adminapi.Browse{Queue: args[0], After: f.after, Selector: flagOf(c, "selector")}
 			return exportQueue(c, api, args, func(w io.Writer) (export.Result, error) {
 				return export.Export(c.Context(), api, browse, w)
 			})
@@ -130,7 +131,7 @@ func exportStopped(c *cobra.Command, node admin.Stopped, f msgFlags, args []stri
 
 // exportQueue calls write with a file that must not exist, or with standard output.
 func exportQueue(
-	c *cobra.Command, api admin.Client, args []string, write func(io.Writer) (export.Result, error),
+	c *cobra.Command, api adminapi.Client, args []string, write func(io.Writer) (export.Result, error),
 ) (err error) {
 	var r export.Result
 	w := c.OutOrStdout()
@@ -147,7 +148,7 @@ func exportQueue(
 				err = errors.Join(err, os.Remove(file)) // an empty file would block the next attempt
 			}
 		}()
-		var q admin.Queue
+		var q adminapi.Queue
 		if isTerminal(c.ErrOrStderr()) {
 			q, _ = (&call{Command: c, api: api}).queue(args[0]) // only for the bar; the export reports errors
 		}

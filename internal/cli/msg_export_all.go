@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -111,9 +112,9 @@ func (x *fullExport) exportDefinitions() (err error) {
 // setLimitsAside returns the policies without the settings that would refuse or drop imported messages. It writes the
 // whole of each such policy to limits.yaml. An import can exceed a limit that the old cluster kept: messages that were
 // in flight now wait, and each subscription gets its own copies.
-func (x *fullExport) setLimitsAside() (map[string]admin.Settings, error) {
-	lifted := map[string]admin.Settings{}
-	limits := &definitions.File{Policies: map[string]admin.Settings{}}
+func (x *fullExport) setLimitsAside() (map[string]adminapi.Settings, error) {
+	lifted := map[string]adminapi.Settings{}
+	limits := &definitions.File{Policies: map[string]adminapi.Settings{}}
 	for pattern, settings := range x.definitions.Policies {
 		rest := maps.Clone(settings)
 		for _, name := range []string{"max-messages", "max-bytes", "when-full", "last-value-key"} {
@@ -156,9 +157,9 @@ func (x *fullExport) exportAddresses() error {
 		if a.Temporary || !canCreate(a.Name) {
 			continue
 		}
-		kind := admin.KindTopic
+		kind := adminapi.KindTopic
 		if !a.Topic {
-			kind = admin.KindQueue
+			kind = adminapi.KindQueue
 		}
 		if strings.HasPrefix(a.Name, command.DeadLetterPrefix) { // the definitions leave it out
 			x.steps.addf("oncemq queue create %s", a.Name)
@@ -184,11 +185,11 @@ func (x *fullExport) exportAddresses() error {
 func canCreate(address string) bool { return address[0] != '$' && !command.IsWildcard(address) }
 
 func (x *fullExport) exportSubscriptions() error {
-	listed, err := list[admin.Subscription](&call{Command: x.Command, api: x.from.Client()}, "subscriptions")
+	listed, err := list[adminapi.Subscription](&call{Command: x.Command, api: x.from.Client()}, "subscriptions")
 	if err != nil {
 		return err
 	}
-	byID, namesakes := map[string]admin.Subscription{}, map[string]int{}
+	byID, namesakes := map[string]adminapi.Subscription{}, map[string]int{}
 	for _, s := range listed {
 		byID[s.ID] = s
 		namesakes[s.Topic+"::"+s.Name]++

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -36,7 +36,7 @@ func (c *call) checkDestination(queue string, d destination) error {
 	if d.address == queue {
 		return fmt.Errorf("%q is both the source and the destination; name another queue", queue)
 	}
-	if _, err := c.address(admin.KindQueue, d.address); admin.StatusOf(err) == http.StatusConflict {
+	if _, err := c.address(adminapi.KindQueue, d.address); adminapi.StatusOf(err) == http.StatusConflict {
 		return fmt.Errorf("%q is a topic, not a queue; name one of its subscriptions as %q (see oncemq sub ls)",
 			d.address, d.address+"::NAME")
 	}
@@ -45,7 +45,7 @@ func (c *call) checkDestination(queue string, d destination) error {
 }
 
 func (c *call) warnIfUnread(queue string) {
-	if warning := admin.UnreadWarning(c.Context(), c.api, queue); warning != "" {
+	if warning := adminapi.UnreadWarning(c.Context(), c.api, queue); warning != "" {
 		c.PrintErrln("warning:", warning)
 	}
 }
@@ -61,8 +61,8 @@ type mover struct {
 	// retried has the destinations that "dlq retry" has used.
 	retried map[destination]bool
 	body    []byte // replaces that of the one message, unless it is nil
-	end     admin.EndMark
-	total   admin.Moved
+	end     adminapi.EndMark
+	total   adminapi.Moved
 }
 
 func newMover(c *call, queue string) *mover {
@@ -75,8 +75,8 @@ func newMover(c *call, queue string) *mover {
 // move moves each selected message of a queue to the destination that to returns, and skips it if that is zero.
 // If to is nil, the messages are removed. It examines only the messages that the queue had at the start, so that
 // senders cannot keep it running, and none is moved again after it has come back.
-func (c *call) move(queue string, to func(*admin.Message) destination) error {
-	q, err := c.address(admin.KindQueue, queue)
+func (c *call) move(queue string, to func(*adminapi.Message) destination) error {
+	q, err := c.address(adminapi.KindQueue, queue)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 	var seen atomic.Uint64
 	x := newMover(c, queue)
 	end := progress(c.Command, "messages", q.Depth, seen.Load)
-	err = c.scan(admin.Browse{Queue: queue, NoBodies: true}, func(m *admin.Message) (taken bool, _ error) {
+	err = c.scan(adminapi.Browse{Queue: queue, NoBodies: true}, func(m *adminapi.Message) (taken bool, _ error) {
 		if seen.Load() == q.Depth {
 			return false, errEnough
 		}
@@ -104,9 +104,9 @@ func (c *call) move(queue string, to func(*admin.Message) destination) error {
 			x.batch[d] = append(x.batch[d], m.Position)
 		}
 		return taken, nil
-	}, func(slice admin.Slice) (err error) {
+	}, func(slice adminapi.Slice) (err error) {
 		if x.end.Incarnation() == 0 {
-			x.end, err = admin.ParseEndMark(slice.End)
+			x.end, err = adminapi.ParseEndMark(slice.End)
 		}
 		return cmp.Or(x.flush(slice.Incarnation), err)
 	})
@@ -122,13 +122,13 @@ func (c *call) confirmRemoval(queue string) error {
 	if !c.guardsLoss() {
 		return nil
 	}
-	q, err := c.address(admin.KindQueue, queue)
+	q, err := c.address(adminapi.KindQueue, queue)
 	if err != nil {
 		return err
 	}
 	var matching atomic.Uint64
 	end := progress(c.Command, "messages match", 0, matching.Load)
-	err = c.scan(admin.Browse{Queue: queue, NoBodies: true}, func(m *admin.Message) (taken bool, _ error) {
+	err = c.scan(adminapi.Browse{Queue: queue, NoBodies: true}, func(m *adminapi.Message) (taken bool, _ error) {
 		if !m.Held && matching.Add(1) >= q.Depth { // senders must not keep the scan going
 			return false, errEnough
 		}
@@ -150,7 +150,7 @@ func (x *mover) flush(incarnation uint64) error {
 			x.warnIfUnread(d.address)
 		}
 		err := x.moveBatch(incarnation, d)
-		switch status := admin.StatusOf(err); {
+		switch status := adminapi.StatusOf(err); {
 		case x.Name() != "retry" && err != nil:
 			return err
 		case errors.Is(err, errFull), errors.Is(err, errDisplaces):
@@ -170,7 +170,7 @@ func (x *mover) moveBatch(incarnation uint64, d destination) error {
 	if err := x.checkDisplacing(d); err != nil {
 		return err
 	}
-	done, err := x.moveOnce(x.queue, admin.Move{
+	done, err := x.moveOnce(x.queue, adminapi.Move{
 		Incarnation: incarnation, Positions: x.batch[d], To: d.address, Subscription: d.subscription,
 		Keep: x.Name() == "copy", Body: x.body,
 	})
@@ -187,13 +187,13 @@ func (x *mover) checkDisplacing(d destination) error {
 	}
 	name, _, _ := cutSubscription(d.address)
 	q, err := x.call.queue(name)
-	if status := admin.StatusOf(err); status == http.StatusForbidden || status == http.StatusNotFound {
+	if status := adminapi.StatusOf(err); status == http.StatusForbidden || status == http.StatusNotFound {
 		return nil
 	} else if err != nil {
 		return err
 	}
 	settings, err := x.policyOf(name)
-	if room, displaces := admin.RoomBeforeLoss(settings, q.Depth); displaces && uint64(len(x.batch[d])) > room {
+	if room, displaces := adminapi.RoomBeforeLoss(settings, q.Depth); displaces && uint64(len(x.batch[d])) > room {
 		return fmt.Errorf("%s %s %w", q.Kind, quoteIfUnsafe(name), errDisplaces)
 	}
 	return err
@@ -214,11 +214,11 @@ func (x *mover) report(seen uint64, err error) error {
 		"%d messages %s %s%s, %d skipped", moved, were, done, displaced, skipped)
 }
 
-func (c *call) moveOnce(queue string, m admin.Move) (done admin.Moved, err error) {
+func (c *call) moveOnce(queue string, m adminapi.Move) (done adminapi.Moved, err error) {
 	if c.is("dry-run") {
-		return admin.Moved{Messages: uint64(len(m.Positions))}, nil
+		return adminapi.Moved{Messages: uint64(len(m.Positions))}, nil
 	}
-	path := admin.Path("queues", queue, "move")
+	path := adminapi.Path("queues", queue, "move")
 	if c.Name() == "recv" {
 		path += "?consumed=true"
 	}

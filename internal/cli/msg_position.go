@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -72,10 +72,10 @@ func (c *call) positions() (all []uint64, err error) {
 }
 
 // withMessageAt calls fn with the message at a position, and fails if there is none.
-func (c *call) withMessageAt(queue string, position uint64, fn func(*admin.Message) error) error {
+func (c *call) withMessageAt(queue string, position uint64, fn func(*adminapi.Message) error) error {
 	result := fmt.Errorf("queue %s has no message at position %d", queue, position)
-	_, err := c.api.Browse(c.Context(), admin.Browse{Queue: queue, After: admin.Before(position)},
-		func(m *admin.Message) error {
+	_, err := c.api.Browse(c.Context(), adminapi.Browse{Queue: queue, After: adminapi.Before(position)},
+		func(m *adminapi.Message) error {
 			if m.Position == position {
 				result = fn(m)
 			}
@@ -94,7 +94,7 @@ func (c *call) movePositions(queue string, to destination) error {
 	if err != nil {
 		return err
 	}
-	q, err := c.peek(admin.KindQueue, queue)
+	q, err := c.peek(adminapi.KindQueue, queue)
 	if err != nil {
 		return err
 	}
@@ -135,8 +135,8 @@ func (c *call) waitingAt(queue string, incarnation uint64, positions []uint64) (
 	movable := map[uint64]bool{} // by position, for every message that was seen
 	for _, position := range positions {
 		if _, seen := movable[position]; !seen {
-			b := admin.Browse{Queue: queue, Incarnation: incarnation, After: admin.Before(position), NoBodies: true}
-			slice, err := c.api.Browse(c.Context(), b, func(m *admin.Message) error {
+			b := adminapi.Browse{Queue: queue, Incarnation: incarnation, After: adminapi.Before(position), NoBodies: true}
+			slice, err := c.api.Browse(c.Context(), b, func(m *adminapi.Message) error {
 				movable[m.Position] = !m.Held
 				return nil
 			})

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/replay"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -53,8 +53,8 @@ func replayCommands() []*cobra.Command {
 
 func listReplays(c *call) error {
 	source, _, _ := cutSubscription(c.args[0])
-	path := admin.Path("queues", source, "replays")
-	rows, _, err := admin.List[object](c.Context(), c.api, path, "replays", url.Values{})
+	path := adminapi.Path("queues", source, "replays")
+	rows, _, err := adminapi.List[object](c.Context(), c.api, path, "replays", url.Values{})
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func replayMessages(c *call) error {
 	x.request.DryRun, x.counted = false, plan.Total
 	done, err := x.run()
 	switch {
-	case admin.StatusOf(err) == http.StatusConflict:
+	case adminapi.StatusOf(err) == http.StatusConflict:
 		return err
 	case err != nil:
 		return fmt.Errorf("%w; replay %s has sent at least %d of %d messages: run the same command to continue it",
@@ -163,12 +163,12 @@ func (c *call) timeOrAge(flag string) (string, error) {
 }
 
 // run makes the request. Once a node has answered, it repeats the request when a node fails.
-func (x *replayer) run() (admin.ReplayReport, error) {
-	var latest atomic.Pointer[admin.ReplayReport]
-	latest.Store(&admin.ReplayReport{})
+func (x *replayer) run() (adminapi.ReplayReport, error) {
+	var latest atomic.Pointer[adminapi.ReplayReport]
+	latest.Store(&adminapi.ReplayReport{})
 	defer redraw(x.Command, func(time.Duration) string { return replayProgress(latest.Load()) })()
 	for advanced := time.Now(); ; {
-		_, err := x.api.Replay(x.Context(), x.source, admin.ReplayRequest(x.request), func(r admin.ReplayReport) {
+		_, err := x.api.Replay(x.Context(), x.source, adminapi.ReplayRequest(x.request), func(r adminapi.ReplayReport) {
 			if latest.Swap(&r).Sent != r.Sent || r.State == replay.Counting {
 				advanced = time.Now()
 			}
@@ -178,17 +178,17 @@ func (x *replayer) run() (admin.ReplayReport, error) {
 			x.request.AsOf = r.AsOf
 		})
 		lost, isLost := errors.AsType[*url.Error](err)
-		if isLost && errors.Is(err, admin.ErrMayHaveApplied) {
+		if isLost && errors.Is(err, adminapi.ErrMayHaveApplied) {
 			err = lost.Err // nothing needs checking before a repeat
 		}
-		failed := isLost || errors.Is(err, io.ErrUnexpectedEOF) || admin.StatusOf(err) == http.StatusServiceUnavailable
+		failed := isLost || errors.Is(err, io.ErrUnexpectedEOF) || adminapi.StatusOf(err) == http.StatusServiceUnavailable
 		if !failed || x.request.AsOf == "" || time.Since(advanced) >= x.wait || !sleep(x.Context(), 200*time.Millisecond) {
 			return *latest.Load(), err
 		}
 	}
 }
 
-func replayProgress(r *admin.ReplayReport) string {
+func replayProgress(r *adminapi.ReplayReport) string {
 	if r.State == replay.Counting || r.Total == 0 {
 		return fmt.Sprintf("%d messages match", r.Total)
 	}
@@ -207,14 +207,14 @@ func replayTarget(r *replay.Replay) string {
 }
 
 // explain says on standard error what the flags have turned out to mean.
-func (x *replayer) explain(r *admin.ReplayReport) {
+func (x *replayer) explain(r *adminapi.ReplayReport) {
 	since := "the start of the history"
 	if !r.Since.IsZero() {
 		since = input.MomentText(r.Since)
 	}
 	x.PrintErrf("replay %s: %s %s from %s until %s\n",
 		r.Name, input.Counted(r.Total, "message"), strings.Join(r.Reasons, " or "), since, input.MomentText(r.Until))
-	unread := func(queue string) string { return admin.UnreadWarning(x.Context(), x.api, queue) }
+	unread := func(queue string) string { return adminapi.UnreadWarning(x.Context(), x.api, queue) }
 	r.Advise(x.source, &x.request, time.Local, unread)
 	for _, note := range r.Notes {
 		x.PrintErrln(quoteIfUnsafe(note))
@@ -225,7 +225,7 @@ func (x *replayer) explain(r *admin.ReplayReport) {
 }
 
 // printOutcome prints the result line. sent is how many copies this command has sent, or would send.
-func (x *replayer) printOutcome(r *admin.ReplayReport, sent uint64) error {
+func (x *replayer) printOutcome(r *adminapi.ReplayReport, sent uint64) error {
 	were := "were"
 	if x.is("dry-run") {
 		were = "would be"

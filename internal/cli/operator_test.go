@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 )
 
@@ -151,13 +151,13 @@ func apiRefusesTheOtherKind(o operator, n testNode) {
 		"DELETE /pause?kind=topic": 409, "GET ?kind=topic": 409, "DELETE ?kind=qeue": 400,
 	} {
 		method, rest, _ := strings.Cut(request, " ")
-		err := admin.Call(o.Context(), n.admin, method, admin.Path("queues", "api.q")+rest, nil, nil)
-		if admin.StatusOf(err) != want {
+		err := adminapi.Call(o.Context(), n.admin, method, adminapi.Path("queues", "api.q")+rest, nil, nil)
+		if adminapi.StatusOf(err) != want {
 			o.Errorf("%s: %v, want status %d", request, err, want)
 		}
 	}
 	o.wantCount("api.q", "1")
-	if err := admin.Call(o.Context(), n.admin, http.MethodDelete, admin.Path("queues", "api.q"), nil, nil); err != nil {
+	if err := adminapi.Call(o.Context(), n.admin, http.MethodDelete, adminapi.Path("queues", "api.q"), nil, nil); err != nil {
 		o.Errorf("a request without a kind: %v", err)
 	}
 }

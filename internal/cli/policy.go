@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -46,11 +46,11 @@ merged, and the more specific pattern wins. Settings:
 // addUnits gives units to a policy's times and sizes in a row, if the output is a terminal. Scripts read plain numbers.
 func (c *call) addUnits(row object) {
 	if name, ok := row["setting"].(string); ok && isTerminal(c.OutOrStdout()) {
-		row["value"] = admin.WithUnit(name, row["value"])
+		row["value"] = adminapi.WithUnit(name, row["value"])
 	}
 	if settings, ok := row["settings"].(object); ok && isTerminal(c.OutOrStdout()) {
 		for name, value := range settings {
-			settings[name] = admin.WithUnit(name, value)
+			settings[name] = adminapi.WithUnit(name, value)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func (c *call) addUnits(row object) {
 func settingsHelp() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
-	for _, s := range admin.SettingDocs() {
+	for _, s := range adminapi.SettingDocs() {
 		fmt.Fprintf(w, "  %s\t%s\n", s[0], s[1])
 	}
 	_ = w.Flush() // a strings.Builder never fails
@@ -67,9 +67,9 @@ func settingsHelp() string {
 }
 
 // policyOf returns the settings that apply to an address.
-func (c *call) policyOf(address string) ([]admin.Origin, error) {
-	path := admin.Path("addresses", address, "policy")
-	origins, _, err := admin.List[admin.Origin](c.Context(), c.api, path, "settings", nil)
+func (c *call) policyOf(address string) ([]adminapi.Origin, error) {
+	path := adminapi.Path("addresses", address, "policy")
+	origins, _, err := adminapi.List[adminapi.Origin](c.Context(), c.api, path, "settings", nil)
 	return origins, err
 }
 
@@ -96,25 +96,25 @@ func testPolicy(c *call) error {
 }
 
 // policyWriter sends the settings of the policy at path to the node.
-type policyWriter func(c *call, path string, s admin.Settings) error
+type policyWriter func(c *call, path string, s adminapi.Settings) error
 
 // storePolicy validates the settings in the arguments, writes them, and prints the warnings.
-func storePolicy(c *call, write policyWriter) (policy admin.Policy, err error) {
-	s, err := admin.ParseAssignments(c.args[1:])
+func storePolicy(c *call, write policyWriter) (policy adminapi.Policy, err error) {
+	s, err := adminapi.ParseAssignments(c.args[1:])
 	if err == nil {
-		_, err = admin.ParsePolicy(c.args[0], s)
+		_, err = adminapi.ParsePolicy(c.args[0], s)
 	}
 	if err != nil {
 		return policy, fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
-	if err := write(c, admin.Path("policies", c.args[0]), s); err != nil {
+	if err := write(c, adminapi.Path("policies", c.args[0]), s); err != nil {
 		return policy, err
 	}
-	policy = admin.Policy{Pattern: c.args[0], Settings: s, Warnings: admin.PatternWarnings(c.args[0])}
-	all, _ := list[admin.Policy](c, "policies") // the policy is stored, so a failure costs only a warning
+	policy = adminapi.Policy{Pattern: c.args[0], Settings: s, Warnings: adminapi.PatternWarnings(c.args[0])}
+	all, _ := list[adminapi.Policy](c, "policies") // the policy is stored, so a failure costs only a warning
 	for _, stored := range all {
 		if stored.Pattern == policy.Pattern {
-			policy.Warnings = append(policy.Warnings, admin.RetryWarnings(stored, all)...)
+			policy.Warnings = append(policy.Warnings, adminapi.RetryWarnings(stored, all)...)
 		}
 	}
 	for _, warning := range policy.Warnings {
@@ -132,7 +132,7 @@ func putPolicy(c *call, write policyWriter) error {
 }
 
 func setPolicy(c *call) error {
-	return putPolicy(c, func(c *call, path string, s admin.Settings) error {
+	return putPolicy(c, func(c *call, path string, s adminapi.Settings) error {
 		if err := c.confirmPolicy(c.args[0], s); err != nil {
 			return err
 		}
@@ -142,30 +142,30 @@ func setPolicy(c *call) error {
 
 // confirmPolicy asks for confirmation if giving a pattern's policy these settings, or deleting it if they are
 // nil, may drop stored messages.
-func (c *call) confirmPolicy(pattern string, s admin.Settings) error {
-	return c.confirmPolicies(func(all []admin.Policy) []admin.Policy {
-		all = slices.DeleteFunc(all, func(p admin.Policy) bool { return p.Pattern == pattern })
-		return append(all, admin.Policy{Pattern: pattern, Settings: s})
+func (c *call) confirmPolicy(pattern string, s adminapi.Settings) error {
+	return c.confirmPolicies(func(all []adminapi.Policy) []adminapi.Policy {
+		all = slices.DeleteFunc(all, func(p adminapi.Policy) bool { return p.Pattern == pattern })
+		return append(all, adminapi.Policy{Pattern: pattern, Settings: s})
 	})
 }
 
 // confirmPolicies asks for confirmation if replacing the cluster's policies with the result of change may drop
 // stored messages.
-func (c *call) confirmPolicies(change func([]admin.Policy) []admin.Policy) error {
+func (c *call) confirmPolicies(change func([]adminapi.Policy) []adminapi.Policy) error {
 	if !c.guardsLoss() {
 		return nil
 	}
-	before, err := list[admin.Policy](c, "policies")
-	queues, err2 := list[admin.Queue](c, "queues", "depth>0")
-	histories, err3 := admin.HistoryQueues(c.Context(), c.api)
-	if err = cmp.Or(err, err2, err3); err != nil && admin.StatusOf(err) != http.StatusForbidden {
+	before, err := list[adminapi.Policy](c, "policies")
+	queues, err2 := list[adminapi.Queue](c, "queues", "depth>0")
+	histories, err3 := adminapi.HistoryQueues(c.Context(), c.api)
+	if err = cmp.Or(err, err2, err3); err != nil && adminapi.StatusOf(err) != http.StatusForbidden {
 		return err
 	}
 	after := change(slices.Clone(before))
-	if err != nil && admin.MayDrop(before, after) {
+	if err != nil && adminapi.MayDrop(before, after) {
 		return c.confirmLoss(true, "The change may drop stored messages, and you may not view how many. Continue?")
 	}
-	risk := admin.RiskOf(append(queues, histories...), before, after)
+	risk := adminapi.RiskOf(append(queues, histories...), before, after)
 	messages, names := risk.Messages, risk.Addresses
 	if len(names) == 0 {
 		return nil
@@ -186,8 +186,8 @@ func updatePolicy(c *call, kind string) error {
 
 func mergePolicy(c *call) error { return putPolicy(c, mergeSettings) }
 
-func mergeSettings(c *call, path string, s admin.Settings) error {
-	p := admin.Policy{Settings: admin.Settings{}}
+func mergeSettings(c *call, path string, s adminapi.Settings) error {
+	p := adminapi.Policy{Settings: adminapi.Settings{}}
 	return c.api.Edit(c.Context(), path, &p, func() (any, error) {
 		maps.Copy(p.Settings, s)
 		return p.Settings, c.confirmPolicy(c.args[0], p.Settings)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
 )
@@ -72,7 +72,7 @@ func listAddresses(c *call, kind, columns string, query url.Values) (shown, tota
 	if !isTable || len(query["where"]) > 1 || query.Get("sort") != "" {
 		return c.showList("queues", columns, query)
 	}
-	temporary, err := list[admin.Queue](c, "queues", "kind="+kind, "temporary=true")
+	temporary, err := list[adminapi.Queue](c, "queues", "kind="+kind, "temporary=true")
 	if err != nil {
 		return 0, 0, err
 	}
@@ -93,20 +93,20 @@ func listAddresses(c *call, kind, columns string, query url.Values) (shown, tota
 // createAddress sets the policy first, so that a refused setting leaves no address that works without it.
 func createAddress(c *call, kind string) error {
 	if len(c.args) > 1 {
-		if err := admin.CheckName(c.args[0]); err != nil {
+		if err := adminapi.CheckName(c.args[0]); err != nil {
 			return fmt.Errorf("%w: %w", config.ErrUsage, err)
 		}
 		if strings.ContainsAny(c.args[0], "*#") {
 			return fmt.Errorf("%w: settings for a pattern need oncemq policy update", config.ErrUsage)
 		}
 		if q, err := c.queue(c.args[0]); err == nil && q.Kind != kind {
-			return admin.WrongKind(q.Name, q.Kind, kind)
+			return adminapi.WrongKind(q.Name, q.Kind, kind)
 		}
 		if _, err := storePolicy(c, mergeSettings); err != nil {
 			return err
 		}
 	}
-	var done admin.Done
+	var done adminapi.Done
 	if err := c.do(http.MethodPut, addressPath(kind, c.args[0]), nil, &done); err != nil {
 		if len(c.args) > 1 {
 			c.PrintErrf("warning: the policy %s has been set all the same\n", quoteIfUnsafe(c.args[0]))
@@ -132,7 +132,7 @@ func creation(existed, madePermanent bool) string {
 }
 
 func queueCommand() *cobra.Command {
-	c := addressCommand(admin.KindQueue, queueColumns)
+	c := addressCommand(adminapi.KindQueue, queueColumns)
 	histories := lister("histories", "List the histories of queues and topics, also of deleted ones", historyColumns)
 	histories.Use, histories.Aliases = "histories", nil
 	c.AddCommand(dedupCommand(), histories)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -34,7 +34,7 @@ func (c *call) correction() (body []byte, err error) {
 		return nil, nil
 	}
 	err = fromFile(c.Command, c.text("body"), func(r io.Reader) (err error) {
-		if body, err = input.Bytes(r, admin.MaxCorrection); err == nil && len(body) == 0 {
+		if body, err = input.Bytes(r, adminapi.MaxCorrection); err == nil && len(body) == 0 {
 			err = errors.New("the new body is empty")
 		}
 		return err
@@ -43,16 +43,16 @@ func (c *call) correction() (body []byte, err error) {
 }
 
 func retryNow(c *call, kind string) (err error) {
-	body := admin.RetryNow{ID: c.text("id"), DeadLetter: c.is("dead-letter")}
+	body := adminapi.RetryNow{ID: c.text("id"), DeadLetter: c.is("dead-letter")}
 	if body.ID == "" && (body.DeadLetter || c.Flags().Changed("id") || c.Flags().Changed("body")) {
 		return fmt.Errorf("%w: name one message with --id; oncemq %s why lists them", config.ErrUsage, kind)
 	}
 	if body.Body, err = c.correction(); err != nil {
 		return err
 	}
-	var total admin.RetriedNow
+	var total adminapi.RetriedNow
 	for {
-		var done admin.RetriedNow
+		var done adminapi.RetriedNow
 		if err := c.do(http.MethodPost, addressPath(kind, c.args[0], "retries"), body, &done); err != nil {
 			return err
 		}
@@ -74,18 +74,18 @@ func retryNow(c *call, kind string) (err error) {
 }
 
 // writeRetries prints the failing messages, if there are any.
-func writeRetries(c *call, out io.Writer, kind string, e *admin.Explanation) error {
+func writeRetries(c *call, out io.Writer, kind string, e *adminapi.Explanation) error {
 	if len(e.Retries) == 0 {
 		return nil
 	}
 	columns := "id group age_s attempts failures next_attempt state last_error | holds_group"
-	if kind == admin.KindTopic {
+	if kind == adminapi.KindTopic {
 		columns = strings.Replace(columns, "group", "subscription group", 1)
 	}
 	fmt.Fprintf(out, "\nwaiting for a retry (%d of %d):\n", len(e.Retries), e.Failing)
 	rows := viaJSON[[]object](e.Retries)
 	for i, r := range e.Retries {
-		if r.State == admin.RetryOnHold {
+		if r.State == adminapi.RetryOnHold {
 			delete(rows[i], "next_attempt") // it has none
 		}
 	}

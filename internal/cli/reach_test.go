@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // deadAddr refuses every connection. A port that was free a moment ago might be another test's by now.
@@ -96,7 +96,7 @@ func TestCommandsAboutOneNodeDoNotFailOver(t *testing.T) {
 }
 
 func TestMemberURLsNeverNameThisMachineForARemoteCluster(t *testing.T) {
-	cl := admin.Cluster{Node: 2, Members: []admin.Member{
+	cl := adminapi.Cluster{Node: 2, Members: []adminapi.Member{
 		{Node: 1, Peer: "10.0.0.1:5673", AMQP: "127.0.0.1:5672", AMQPS: "mq1:5671"},
 		{Node: 2, Peer: "10.0.0.2:5673", AMQP: "127.0.0.1:6672", AMQPS: "mq2:5671"},
 		{Node: 3, Peer: "10.0.0.3:5673", AMQP: "127.0.0.1:5672", AMQPS: "127.0.0.1:5671"},

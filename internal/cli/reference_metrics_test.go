@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/metrics"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -26,7 +26,7 @@ import (
 func scrape(t *testing.T, s *metrics.State) string {
 	t.Helper()
 	n := &metrics.Node{
-		Status:  admin.Status{Certificates: []admin.Certificate{{For: "clients"}}},
+		Status:  adminapi.Status{Certificates: []adminapi.Certificate{{For: "clients"}}},
 		Replica: replica.Status{Peers: make([]replica.PeerStatus, 1), Standbys: make([]replica.StandbyLag, 1)},
 		Server: server.Stats{
 			Closed: map[string]uint64{"ended": 1}, Logins: map[server.Login]uint64{{}: 1},

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
 )
@@ -37,7 +37,7 @@ func report(c *call) error {
 		return fmt.Errorf("%w: refusing to write a zip file to a terminal; name a file or redirect the output",
 			config.ErrUsage)
 	}
-	if err := c.get(admin.Path("status"), nil); err != nil {
+	if err := c.get(adminapi.Path("status"), nil); err != nil {
 		return err
 	}
 	var missing []string
@@ -73,7 +73,7 @@ func (c *call) saveReport(name string) (missing []string, err error) {
 func (c *call) writeReport(to io.Writer) ([]string, error) {
 	bundle, missing := zip.NewWriter(to), []string{}
 	for _, part := range reportPaths {
-		body, suffix, err := c.fetch(path.Join(admin.Path(), part))
+		body, suffix, err := c.fetch(path.Join(adminapi.Path(), part))
 		if err != nil {
 			body = []byte(err.Error())
 			suffix = ".error"
@@ -94,7 +94,7 @@ func (c *call) writeReport(to io.Writer) ([]string, error) {
 func (c *call) fetch(path string) (body []byte, suffix string, err error) {
 	ctx, cancel := context.WithTimeout(c.Context(), adminTimeout)
 	defer cancel()
-	resp, err := c.api.Open(ctx, http.MethodGet, fmt.Sprintf("%s?limit=%d", path, admin.MaxPage), nil)
+	resp, err := c.api.Open(ctx, http.MethodGet, fmt.Sprintf("%s?limit=%d", path, adminapi.MaxPage), nil)
 	if err != nil {
 		return nil, "", err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -17,7 +17,7 @@ func routeCommand() *cobra.Command {
 	add := onCluster("add NAME", `Create a route
 It moves messages, unless you give --copy. Both addresses must exist. Messages that are already
 stored stay where they are. The command needs feature level 5.`, func(c *call) error {
-		return putRoute(c, c.api.OnlyNew(), admin.RouteSpec{}, "created")
+		return putRoute(c, c.api.OnlyNew(), adminapi.RouteSpec{}, "created")
 	})
 	set := onCluster("set NAME", `Change a route
 Whatever you do not give stays as it is. Each message takes either the old route or the new one.`, setRoute)
@@ -36,15 +36,15 @@ A route acts in the same step as the send, so it is part of the sender's transac
 }
 
 func setRoute(c *call) error {
-	var r admin.Route
-	if err := c.get(admin.Path("routes", c.args[0]), &r); err != nil {
+	var r adminapi.Route
+	if err := c.get(adminapi.Path("routes", c.args[0]), &r); err != nil {
 		return err
 	}
 	return putRoute(c, c.api, r.RouteSpec, "changed")
 }
 
 // putRoute stores want, with the changes that the flags make.
-func putRoute(c *call, api admin.Client, want admin.RouteSpec, done string) error {
+func putRoute(c *call, api adminapi.Client, want adminapi.RouteSpec, done string) error {
 	texts := map[string]*string{"from": &want.From, "to": &want.To, "selector": &want.Selector, "owner": &want.Owner}
 	for flag, field := range texts {
 		if c.Flags().Changed(flag) {
@@ -61,12 +61,12 @@ func putRoute(c *call, api admin.Client, want admin.RouteSpec, done string) erro
 	if err := c.checkOwnerFlag(); err != nil {
 		return err
 	}
-	var answer admin.Done
-	if err := api.Call(c.Context(), http.MethodPut, admin.Path("routes", name), want, &answer); err != nil {
+	var answer adminapi.Done
+	if err := api.Call(c.Context(), http.MethodPut, adminapi.Path("routes", name), want, &answer); err != nil {
 		return err
 	}
-	var stored admin.Route
-	if want.Owner != "" && c.get(admin.Path("routes", name), &stored) == nil && stored.State == admin.RouteSuspended {
+	var stored adminapi.Route
+	if want.Owner != "" && c.get(adminapi.Path("routes", name), &stored) == nil && stored.State == adminapi.RouteSuspended {
 		c.PrintErrf("warning: route %s is suspended, because %s is no user or lacks a permission\n", name, stored.Owner)
 	}
 	return c.printResult(answer, "route %s was %s", name, done)
@@ -75,14 +75,14 @@ func putRoute(c *call, api admin.Client, want admin.RouteSpec, done string) erro
 func removeRoute(c *call) error {
 	name := c.args[0]
 	if c.is("dry-run") { // a real removal must also work for a manager of the target, who may not see the route
-		if err := c.get(admin.Path("routes", name), &admin.Route{}); err != nil {
+		if err := c.get(adminapi.Path("routes", name), &adminapi.Route{}); err != nil {
 			return err
 		}
 	}
 	if err := c.confirm("Remove route %s?", name); err != nil {
 		return err
 	}
-	return c.change(http.MethodDelete, admin.Path("routes", name), "route "+name, "removed")
+	return c.change(http.MethodDelete, adminapi.Path("routes", name), "route "+name, "removed")
 }
 
 // checkOwnerFlag refuses an --owner that would not take effect. A user who does not manage the cluster owns each route
@@ -91,8 +91,8 @@ func (c *call) checkOwnerFlag() error {
 	if !c.Flags().Changed("owner") {
 		return nil
 	}
-	var me admin.Identity
-	err := c.get(admin.Path("session"), &me)
+	var me adminapi.Identity
+	err := c.get(adminapi.Path("session"), &me)
 	if err != nil || me.User == c.text("owner") || slices.Contains(me.ClusterPermissions, "manage") {
 		return err
 	}

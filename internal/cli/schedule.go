@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -29,7 +29,7 @@ Whatever you do not give stays as it is. New times count from now.`, setSchedule
 	}
 	pause := func(method, done string) func(*call) error {
 		return func(c *call) error {
-			return c.change(method, admin.Path("schedules", c.args[0], "pause"), "schedule "+c.args[0], done)
+			return c.change(method, adminapi.Path("schedules", c.args[0], "pause"), "schedule "+c.args[0], done)
 		}
 	}
 	return noun("schedule", `Send a message at recurring times
@@ -43,7 +43,7 @@ Each due time gives one message. After downtime, one message stands for all the 
 }
 
 func addSchedule(c *call) error {
-	var want admin.ScheduleSpec
+	var want adminapi.ScheduleSpec
 	if err := editSchedule(c, &want); err != nil {
 		return err
 	}
@@ -51,8 +51,8 @@ func addSchedule(c *call) error {
 }
 
 func setSchedule(c *call) error {
-	var want admin.ScheduleSpec
-	api, err := c.api.IfUnchanged(c.Context(), admin.Path("schedules", c.args[0]), &want)
+	var want adminapi.ScheduleSpec
+	api, err := c.api.IfUnchanged(c.Context(), adminapi.Path("schedules", c.args[0]), &want)
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func setSchedule(c *call) error {
 }
 
 // editSchedule makes the changes that the flags ask for, and checks the result.
-func editSchedule(c *call, want *admin.ScheduleSpec) error {
+func editSchedule(c *call, want *adminapi.ScheduleSpec) error {
 	texts := map[string]*string{
 		"to": &want.To, "cron": &want.Cron, "zone": &want.Zone, "body": &want.Body, "owner": &want.Owner,
 	}
@@ -92,16 +92,16 @@ func editSchedule(c *call, want *admin.ScheduleSpec) error {
 	return nil
 }
 
-func putSchedule(c *call, api admin.Client, want admin.ScheduleSpec, done string) error {
+func putSchedule(c *call, api adminapi.Client, want adminapi.ScheduleSpec, done string) error {
 	name := c.args[0]
 	if err := c.checkOwnerFlag(); err != nil {
 		return err
 	}
-	var answer admin.StoredSchedule
-	if err := api.Call(c.Context(), http.MethodPut, admin.Path("schedules", name), want, &answer); err != nil {
+	var answer adminapi.StoredSchedule
+	if err := api.Call(c.Context(), http.MethodPut, adminapi.Path("schedules", name), want, &answer); err != nil {
 		return err
 	}
-	stored, _ := findOne[admin.Schedule](c, "schedule", "schedules", "name="+name) // only for the warnings
+	stored, _ := findOne[adminapi.Schedule](c, "schedule", "schedules", "name="+name) // only for the warnings
 	switch stored.State {
 	case "suspended":
 		c.PrintErrf("warning: schedule %s is suspended, because %s\n", name, stored.Cause)
@@ -116,8 +116,8 @@ func putSchedule(c *call, api admin.Client, want admin.ScheduleSpec, done string
 }
 
 func runSchedule(c *call) error {
-	var answer admin.ScheduleRun
-	if err := c.do(http.MethodPost, admin.Path("schedules", c.args[0], "run"), nil, &answer); err != nil {
+	var answer adminapi.ScheduleRun
+	if err := c.do(http.MethodPost, adminapi.Path("schedules", c.args[0], "run"), nil, &answer); err != nil {
 		return err
 	}
 	return c.printResult(answer, "schedule %s has sent the message %s", answer.Name, answer.ID)
@@ -126,12 +126,12 @@ func runSchedule(c *call) error {
 func removeSchedule(c *call) error {
 	name := c.args[0]
 	if c.is("dry-run") { // a real removal must also work for an owner who may no longer see the schedule
-		if err := c.get(admin.Path("schedules", name), &admin.ScheduleSpec{}); err != nil {
+		if err := c.get(adminapi.Path("schedules", name), &adminapi.ScheduleSpec{}); err != nil {
 			return err
 		}
 	}
 	if err := c.confirm("Remove schedule %s?", name); err != nil {
 		return err
 	}
-	return c.change(http.MethodDelete, admin.Path("schedules", name), "schedule "+name, "removed")
+	return c.change(http.MethodDelete, adminapi.Path("schedules", name), "schedule "+name, "removed")
 }

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
@@ -18,7 +18,7 @@ const aboutText = "find `TEXT`, whatever its case, in IDs, group IDs, subjects, 
 
 // searchText completes a query from the flags --text, --since and --until, and runs it. It reports what was not
 // searched.
-func (c *call) searchText(q admin.ChainQuery) (trace.Chain, error) {
+func (c *call) searchText(q adminapi.ChainQuery) (trace.Chain, error) {
 	if q.Text = c.text("text"); strings.TrimSpace(q.Text) == "" {
 		return trace.Chain{}, fmt.Errorf("%w: --text is empty", config.ErrUsage)
 	}
@@ -39,7 +39,7 @@ func (c *call) searchText(q admin.ChainQuery) (trace.Chain, error) {
 	return found, err
 }
 
-func traceText(c *call, q admin.ChainQuery) error {
+func traceText(c *call, q adminapi.ChainQuery) error {
 	found, err := c.searchText(q)
 	if err != nil {
 		return err
@@ -62,12 +62,12 @@ func browseText(c *call) error {
 		return fmt.Errorf("%w: --text searches a whole queue, topic or history, and takes no selector", config.ErrUsage)
 	}
 	// This fails if the name is misspelt, or if the user may not browse it.
-	first := admin.Browse{Queue: name, NoBodies: true}
-	if _, err := c.api.Browse(c.Context(), first, func(*admin.Message) error { return nil }); err != nil {
+	first := adminapi.Browse{Queue: name, NoBodies: true}
+	if _, err := c.api.Browse(c.Context(), first, func(*adminapi.Message) error { return nil }); err != nil {
 		return err
 	}
-	limit := cmp.Or(c.number("limit"), admin.MaxChainSteps)
-	q := admin.ChainQuery{Among: "waiting", MaxSteps: min(limit, admin.MaxChainSteps)}
+	limit := cmp.Or(c.number("limit"), adminapi.MaxChainSteps)
+	q := adminapi.ChainQuery{Among: "waiting", MaxSteps: min(limit, adminapi.MaxChainSteps)}
 	columns, address := messageColumns, name
 	if origin, isHistory := command.CutHistory(name); isHistory {
 		q.Among, columns, address = "history", recordColumns, origin
@@ -84,7 +84,7 @@ func browseText(c *call) error {
 		c.PrintErrln("warning: older messages contain the text too; raise --limit, or add --until")
 	}
 	type hit struct {
-		admin.MessageSummary
+		adminapi.MessageSummary
 		Passage string `json:"passage"`
 	}
 	var rows []hit

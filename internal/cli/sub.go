@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/input"
 )
 
@@ -18,31 +18,31 @@ func subCommand() *cobra.Command {
 		lister("subscriptions", "List the subscriptions", subColumns),
 		createSubCommand(), transferSubCommand(),
 		subVerb("info TOPIC NAME", "Show a subscription",
-			func(c *call, x admin.Subscription) error { return c.details(x, subColumns) }),
+			func(c *call, x adminapi.Subscription) error { return c.details(x, subColumns) }),
 		destructive(subVerb("rm TOPIC NAME", "Delete a subscription that has no consumers, with its messages", deleteSub)),
 		destructive(subVerb("purge TOPIC NAME", "Remove a subscription's waiting messages; other subscriptions keep theirs",
 			purgeSub)),
 		subVerb("pause TOPIC NAME", "Stop delivering to a subscription's consumers; it still receives messages",
-			func(c *call, x admin.Subscription) error {
+			func(c *call, x adminapi.Subscription) error {
 				return c.changeSub(x, http.MethodPut, "paused", nil, "pause")
 			}),
 		subVerb("resume TOPIC NAME", "Resume delivery, unless the topic is paused",
-			func(c *call, x admin.Subscription) error {
+			func(c *call, x adminapi.Subscription) error {
 				return c.changeSub(x, http.MethodDelete, "resumed", nil, "pause")
 			}))
 }
 
 // subVerb returns a verb that acts on one existing subscription.
-func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobra.Command {
+func subVerb(use, about string, run func(*call, adminapi.Subscription) error) *cobra.Command {
 	c := onCluster(use, about, func(c *call) error {
-		if _, err := c.peek(admin.KindTopic, c.args[0]); err != nil {
+		if _, err := c.peek(adminapi.KindTopic, c.args[0]); err != nil {
 			return err
 		}
 		name := "name=" + c.args[1]
 		if c.args[1] == "-" && c.text("id") != "" {
 			name = "name~^-?$"
 		}
-		x, err := findOne[admin.Subscription](c, "subscription "+c.args[1], "subscriptions",
+		x, err := findOne[adminapi.Subscription](c, "subscription "+c.args[1], "subscriptions",
 			"topic="+c.args[0], name, exactly("id", c.text("id")))
 		if err != nil {
 			return err
@@ -54,7 +54,7 @@ func subVerb(use, about string, run func(*call, admin.Subscription) error) *cobr
 	return c
 }
 
-func deleteSub(c *call, x admin.Subscription) error {
+func deleteSub(c *call, x adminapi.Subscription) error {
 	if err := c.confirmLoss(x.Depth > 0, "Delete subscription %q of topic %s with %s?",
 		x.Name, x.Topic, input.Counted(x.Depth, "message")); err != nil {
 		return err
@@ -62,7 +62,7 @@ func deleteSub(c *call, x admin.Subscription) error {
 	return c.changeSub(x, http.MethodDelete, "deleted", &x.Depth)
 }
 
-func purgeSub(c *call, x admin.Subscription) error {
+func purgeSub(c *call, x adminapi.Subscription) error {
 	waiting := x.Depth - min(x.Depth, x.InFlight)
 	if waiting > 0 {
 		if err := c.confirmLoss(true, "Remove %s from subscription %q of topic %s?",
@@ -74,13 +74,13 @@ func purgeSub(c *call, x admin.Subscription) error {
 }
 
 // changeSub makes a request about a subscription. said is as for doRemoval, and nil if it removes no message.
-func (c *call) changeSub(x admin.Subscription, method, done string, said *uint64, part ...string) error {
-	path := admin.Path(append([]string{"queues", x.Topic, "subscriptions", x.ID}, part...)...)
+func (c *call) changeSub(x adminapi.Subscription, method, done string, said *uint64, part ...string) error {
+	path := adminapi.Path(append([]string{"queues", x.Topic, "subscriptions", x.ID}, part...)...)
 	const subject = "subscription %q with %d messages"
 	if said == nil || c.is("dry-run") {
 		return c.change(method, path, fmt.Sprintf(subject, x.Name, x.Depth), done)
 	}
-	var answer admin.Done
+	var answer adminapi.Done
 	if err := c.doRemoval(method, path, said, &answer); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (c *call) changeSub(x admin.Subscription, method, done string, said *uint64
 }
 
 func createSubCommand() *cobra.Command {
-	var s admin.NewSubscription
+	var s adminapi.NewSubscription
 	c := onCluster("create TOPIC NAME", `Create a durable subscription, which keeps messages until its consumers attach
 A subscription belongs to one user, and its name is unique across that user's topics. Without
 --client-id, all of the user's clients share it: in JMS, use createSharedDurableConsumer on a
@@ -99,12 +99,12 @@ consumer that asks for it with another selector is refused. One that attaches to
 it as it is.
 
 The command never replaces a subscription. It needs feature level 3, and level 11 to declare it.`, func(c *call) error {
-		var done admin.CreatedSubscription
+		var done adminapi.CreatedSubscription
 		s.Name = c.args[1]
-		if _, err := c.peek(admin.KindTopic, c.args[0]); err != nil {
+		if _, err := c.peek(adminapi.KindTopic, c.args[0]); err != nil {
 			return err
 		}
-		if err := c.do(http.MethodPost, admin.Path("queues", c.args[0], "subscriptions"), s, &done); err != nil {
+		if err := c.do(http.MethodPost, adminapi.Path("queues", c.args[0], "subscriptions"), s, &done); err != nil {
 			return err
 		}
 		return c.printResult(done, "subscription %q of topic %s was %s for user %s", done.Name, done.Topic,
@@ -120,9 +120,9 @@ The command never replaces a subscription. It needs feature level 3, and level 1
 func transferSubCommand() *cobra.Command {
 	return subVerb("transfer TOPIC NAME USER", `Hand a durable subscription, with its messages, to another user
 Use it when a program gets a new login. The subscription must have no consumers. The command needs
-the manage permission on $cluster, and feature level 11.`, func(c *call, x admin.Subscription) error {
-		to := admin.SubscriptionOwner{User: c.args[2]}
-		if err := c.do(http.MethodPut, admin.Path("queues", x.Topic, "subscriptions", x.ID, "owner"), to, nil); err != nil {
+the manage permission on $cluster, and feature level 11.`, func(c *call, x adminapi.Subscription) error {
+		to := adminapi.SubscriptionOwner{User: c.args[2]}
+		if err := c.do(http.MethodPut, adminapi.Path("queues", x.Topic, "subscriptions", x.ID, "owner"), to, nil); err != nil {
 			return err
 		}
 		return c.printResult(object{"topic": x.Topic, "name": x.Name, "user": to.User},

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -30,7 +30,7 @@ type target map[string]string
 var targetFlags = [][2]string{
 	{"admin", "comma-separated `ADDRESSES` of the nodes' admin APIs: host:port on loopback, or https://host:port " +
 		"(default: from the context or the node's settings)"},
-	{"admin-token-file", "`FILE` with an API token (default: " + admin.TokenFile + " in the node's data directory)"},
+	{"admin-token-file", "`FILE` with an API token (default: " + adminapi.TokenFile + " in the node's data directory)"},
 	{"admin-ca", "PEM `FILE` with the CAs that sign the node's certificate (default: the system's)"},
 	{"admin-cert", "PEM `FILE` with a client certificate that names a user, instead of an API token"},
 	{"admin-key", "PEM `FILE` with the private key for --admin-cert"},
@@ -168,20 +168,20 @@ func viaLoopback(listen string) string {
 	return listen
 }
 
-// clientKey is the key of a command's admin.Client in its context.
+// clientKey is the key of a command's adminapi.Client in its context.
 type clientKey struct{}
 
 // clientOf returns the admin API client for a command. Later calls return the same client, which stays with the
 // node that it has picked.
-func clientOf(c *cobra.Command) (admin.Client, error) {
-	if api, ok := commandContext(c).Value(clientKey{}).(admin.Client); ok {
+func clientOf(c *cobra.Command) (adminapi.Client, error) {
+	if api, ok := commandContext(c).Value(clientKey{}).(adminapi.Client); ok {
 		return api, nil
 	}
 	nodes, err := endpointsOf(c)
 	if err != nil {
-		return admin.Client{}, err
+		return adminapi.Client{}, err
 	}
-	api := admin.Client{Addr: nodes[0].Addr, TLS: nodes[0].TLS, Token: nodes[0].Token, Timeout: adminTimeout}
+	api := adminapi.Client{Addr: nodes[0].Addr, TLS: nodes[0].TLS, Token: nodes[0].Token, Timeout: adminTimeout}
 	api.User = nodes[0].User
 	if !forUpgrades.MatchString(c.CommandPath()) {
 		api.Recent = new(sync.Map)
@@ -190,7 +190,7 @@ func clientOf(c *cobra.Command) (admin.Client, error) {
 		return waiting(c.ErrOrStderr(), func() string { return who + " to answer" })
 	}
 	if len(nodes) > 1 && failsOver.of(c) {
-		api.Failover = &admin.Failover{Nodes: nodes, Moved: func(to string, why error) {
+		api.Failover = &adminapi.Failover{Nodes: nodes, Moved: func(to string, why error) {
 			notice(c.ErrOrStderr(), "using %s: %v", to, why)
 		}}
 	}
@@ -201,7 +201,7 @@ func clientOf(c *cobra.Command) (admin.Client, error) {
 }
 
 // endpointsOf returns at least one node.
-func endpointsOf(c *cobra.Command) (nodes []admin.Endpoint, err error) {
+func endpointsOf(c *cobra.Command) (nodes []adminapi.Endpoint, err error) {
 	t, err := targetOf(c)
 	if err != nil {
 		return nil, err
@@ -216,7 +216,7 @@ func endpointsOf(c *cobra.Command) (nodes []admin.Endpoint, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var plain, secure admin.Endpoint
+	var plain, secure adminapi.Endpoint
 	if plain.User = t["admin-user"]; plain.User != "" {
 		if plain.Token, err = adminPassword(c, t); err != nil {
 			return nil, err
@@ -228,7 +228,7 @@ func endpointsOf(c *cobra.Command) (nodes []admin.Endpoint, err error) {
 		}
 		secure.Token = plain.Token
 	} else {
-		plain.Token, _ = tokenIn(c, filepath.Join(own.Of("data").Text, admin.TokenFile)) // a node with --dev has none
+		plain.Token, _ = tokenIn(c, filepath.Join(own.Of("data").Text, adminapi.TokenFile)) // a node with --dev has none
 	}
 	for _, a := range addrs {
 		node := plain

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -109,8 +109,8 @@ func TestDestructiveCommandsAskOnATerminalAndFailInAScript(t *testing.T) {
 func (o operator) depths() string {
 	o.Helper()
 	var page struct{ Queues []map[string]any }
-	path := admin.Path("queues") + "?fields=name,depth,subscriptions"
-	if err := admin.Call(o.Context(), o.admin, http.MethodGet, path, nil, &page); err != nil {
+	path := adminapi.Path("queues") + "?fields=name,depth,subscriptions"
+	if err := adminapi.Call(o.Context(), o.admin, http.MethodGet, path, nil, &page); err != nil {
 		o.Fatal(err)
 	}
 	return fmt.Sprint(page)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/events"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/input"
@@ -21,7 +21,7 @@ const topColumns = "name in/s out/s redelivered/s depth in_flight consumers age_
 
 // queueRates is a queue with its rates, in messages per second.
 type queueRates struct {
-	admin.Queue
+	adminapi.Queue
 	In             uint64 `json:"in/s"`
 	Out            uint64 `json:"out/s"`
 	RedeliveryRate uint64 `json:"redelivered/s"`
@@ -30,7 +30,7 @@ type queueRates struct {
 // rates remembers the previous sample.
 type rates struct {
 	at     time.Time
-	queues map[string]admin.Queue
+	queues map[string]adminapi.Queue
 	// node is the node that responded. Each node counts from its own start, so the counts of two nodes cannot
 	// be compared.
 	node string
@@ -38,13 +38,13 @@ type rates struct {
 
 // sample returns all queues with their rates since the previous sample, busiest first, and their sum.
 func (r *rates) sample(c *call) (all []queueRates, sum queueRates, err error) {
-	queues, err := list[admin.Queue](c, "queues")
+	queues, err := list[adminapi.Queue](c, "queues")
 	if err != nil {
 		return nil, sum, err
 	}
 	before, seconds := r.queues, time.Since(r.at).Seconds()
 	moved := r.node != c.api.Current()
-	*r = rates{time.Now(), map[string]admin.Queue{}, c.api.Current()}
+	*r = rates{time.Now(), map[string]adminapi.Queue{}, c.api.Current()}
 	rate := func(now, was uint64) uint64 { return uint64(float64(now-min(now, was))/seconds + 0.5) }
 	for _, q := range queues {
 		was := before[q.Name]
@@ -102,17 +102,17 @@ func (r *rates) draw(c *call, columns int) error {
 	if err != nil {
 		return err
 	}
-	var cl admin.Cluster
-	var st admin.Status
+	var cl adminapi.Cluster
+	var st adminapi.Status
 	prepared, err := list[object](c, "transactions", "heuristic=false")
-	if err = cmp.Or(err, c.get(admin.Path("cluster"), &cl), c.get(admin.Path("status"), &st)); err != nil {
+	if err = cmp.Or(err, c.get(adminapi.Path("cluster"), &cl), c.get(adminapi.Path("status"), &st)); err != nil {
 		return err
 	}
 	problems := c.stoppedWork()
 	first := all[:min(uint64(len(all)), c.number("limit"))]
 	answer := object{"cluster": cl, "status": st, "prepared": len(prepared), "queues": first}
 	if len(problems) > 0 {
-		answer[admin.AttentionList] = problems
+		answer[adminapi.AttentionList] = problems
 	}
 	return show(c.Command, answer, func(out io.Writer) error {
 		if c.text("output") != "wide" && c.text("output") != "name" {
@@ -147,7 +147,7 @@ func eventsCommand() *cobra.Command {
 			var seen events.Event
 			failing := false
 			for first := true; first || (c.is("watch") && sleep(c.Context(), time.Second)); first = false {
-				all, _, err := admin.List[events.Event](c.Context(), c.api, admin.Path("node", "events"), "events",
+				all, _, err := adminapi.List[events.Event](c.Context(), c.api, adminapi.Path("node", "events"), "events",
 					url.Values{"where": {"event~" + append(c.args, "")[0]}})
 				if err != nil && first {
 					return err

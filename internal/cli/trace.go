@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/config"
@@ -27,21 +27,21 @@ If you know no ID, --text lists the messages that contain a text, the newest fir
 	c.Flags().String("since", "", "with --text, only messages that arrived or left at or after `TIME`")
 	c.Flags().String("until", "", "with --text, only messages that arrived before `TIME`")
 	c.Flags().String("in", "", "search only queues that match `REGEXP`")
-	c.Flags().Uint("max-steps", admin.DefaultChainSteps,
+	c.Flags().Uint("max-steps", adminapi.DefaultChainSteps,
 		"show at most `N` messages, and a tenth of that for each side of a transaction")
 	return c
 }
 
 // traced is the result of the command. Messages lists those with the message ID that have not left their queues.
 type traced struct {
-	Messages []admin.MessageSummary `json:"messages"`
+	Messages []adminapi.MessageSummary `json:"messages"`
 	trace.Chain
 }
 
 func traceMessage(c *call) error {
-	q := admin.ChainQuery{In: c.text("in"), MaxSteps: c.number("max-steps")}
-	if q.MaxSteps < 1 || q.MaxSteps > admin.MaxChainSteps {
-		return config.Fault("max-steps", c.text("max-steps"), "out of range", fmt.Sprint("1 to ", admin.MaxChainSteps))
+	q := adminapi.ChainQuery{In: c.text("in"), MaxSteps: c.number("max-steps")}
+	if q.MaxSteps < 1 || q.MaxSteps > adminapi.MaxChainSteps {
+		return config.Fault("max-steps", c.text("max-steps"), "out of range", fmt.Sprint("1 to ", adminapi.MaxChainSteps))
 	}
 	switch byText := c.Flags().Changed("text"); {
 	case byText == (len(c.args) == 1):
@@ -79,7 +79,7 @@ func traceMessage(c *call) error {
 }
 
 // chain asks a node for the chain, and shows its progress.
-func (c *call) chain(q admin.ChainQuery) (trace.Chain, error) {
+func (c *call) chain(q adminapi.ChainQuery) (trace.Chain, error) {
 	var searched, total atomic.Uint64
 	defer redraw(c.Command, func(since time.Duration) string {
 		if n, of := searched.Load(), total.Load(); of != 0 {
@@ -93,19 +93,19 @@ func (c *call) chain(q admin.ChainQuery) (trace.Chain, error) {
 	})
 }
 
-func (c *call) search(q admin.ChainQuery) (traced, error) {
+func (c *call) search(q adminapi.ChainQuery) (traced, error) {
 	chain, err := c.chain(q)
 	// A user who may browse nothing learns from the scan which queues it would need.
-	if admin.StatusOf(err) == http.StatusForbidden || q.ID == "" {
+	if adminapi.StatusOf(err) == http.StatusForbidden || q.ID == "" {
 		return c.scanWaiting(q)
 	}
-	result := traced{Messages: []admin.MessageSummary{}, Chain: chain}
+	result := traced{Messages: []adminapi.MessageSummary{}, Chain: chain}
 	for _, step := range chain.Steps {
 		if step.Match == trace.MessageID && step.Left.IsZero() {
 			result.Messages = append(result.Messages, step.Message)
 		}
 	}
-	slices.SortStableFunc(result.Messages, func(a, b admin.MessageSummary) int { return cmp.Compare(a.Queue, b.Queue) })
+	slices.SortStableFunc(result.Messages, func(a, b adminapi.MessageSummary) int { return cmp.Compare(a.Queue, b.Queue) })
 	// Scripts rely on all messages being listed.
 	if format := c.text("output"); chain.MoreMatches && (format == "json" || format == "yaml") {
 		all, err := c.scanWaiting(q)
@@ -116,8 +116,8 @@ func (c *call) search(q admin.ChainQuery) (traced, error) {
 }
 
 // scanWaiting browses each queue for the message ID.
-func (c *call) scanWaiting(q admin.ChainQuery) (traced, error) {
-	found, err := diagnose.Service{}.Trace(c.Context(), c.api, q.ID, q.In, admin.Scan{})
+func (c *call) scanWaiting(q adminapi.ChainQuery) (traced, error) {
+	found, err := diagnose.Service{}.Trace(c.Context(), c.api, q.ID, q.In, adminapi.Scan{})
 	result := traced{found.Messages, trace.Chain{NotSearched: found.NotSearched}}
 	for _, m := range found.Messages {
 		result.Steps = append(result.Steps, trace.ChainStep{Match: trace.MessageID, Message: m, State: m.State()})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -37,8 +37,8 @@ next asks. Until then the transaction stays in the list, unless you use "tx forg
 			"List prepared transactions with their owner, age and messages per address", txColumns))...)
 }
 
-func (c *call) transaction() (admin.Transaction, error) {
-	return findOne[admin.Transaction](c, "prepared transaction "+c.args[0], "transactions", "xid="+c.args[0],
+func (c *call) transaction() (adminapi.Transaction, error) {
+	return findOne[adminapi.Transaction](c, "prepared transaction "+c.args[0], "transactions", "xid="+c.args[0],
 		exactly("user", c.text("user")))
 }
 
@@ -53,8 +53,8 @@ func showTx(c *call) error {
 	} else if noID != nil {
 		return err
 	}
-	var outcome admin.Outcome
-	if err := c.get(admin.Path("outcomes", c.args[0]), &outcome); err != nil {
+	var outcome adminapi.Outcome
+	if err := c.get(adminapi.Path("outcomes", c.args[0]), &outcome); err != nil {
 		return err
 	}
 	if outcome.State == command.TxOpen.String() {
@@ -83,6 +83,6 @@ func decideCommand(action, about, done string) *cobra.Command {
 			}
 		}
 		query := url.Values{"user": {x.User}, "xid": {x.XID}}.Encode()
-		return c.change(http.MethodPost, admin.Path("transactions", action)+"?"+query, x.XID+" of "+x.User, done)
+		return c.change(http.MethodPost, adminapi.Path("transactions", action)+"?"+query, x.XID+" of "+x.User, done)
 	}))
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/config"
 )
@@ -40,7 +40,7 @@ salted hashes, unless you give --openmq-digest.`, add, passwd, testLoginCommand(
 		inspector("USER", "user", "users", "name",
 			"name source password openmq_digest roles grants limits changed old_password"),
 		destructive(onCluster("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
-			return c.editAccess(func(a *admin.Access) error {
+			return c.editAccess(func(a *adminapi.Access) error {
 				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })
 				return nil
 			})
@@ -53,7 +53,7 @@ administrator. While the name owns something, a new user can get it only with "u
 
 func removeUser(c *call) error {
 	r, err := diagnose.Service{}.UserRemoval(c.Context(), c.api, c.args[0])
-	switch status := admin.StatusOf(err); {
+	switch status := adminapi.StatusOf(err); {
 	case err == nil || status == http.StatusNotFound: // the deletion reports that there is no such user
 	case status == http.StatusForbidden: // deleting needs no permission to view
 		r.Warnings = []string{fmt.Sprintf("You may not view what user %s owns, which stays.", c.args[0])}
@@ -63,7 +63,7 @@ func removeUser(c *call) error {
 	for _, warning := range r.Warnings {
 		c.PrintErrln("warning:", quoteIfUnsafe(warning))
 	}
-	if r.OwnsAnything() || r.LastAdministrator || admin.StatusOf(err) == http.StatusForbidden {
+	if r.OwnsAnything() || r.LastAdministrator || adminapi.StatusOf(err) == http.StatusForbidden {
 		if err := c.confirm("Delete user %s?", c.args[0]); err != nil {
 			return err
 		}
@@ -83,9 +83,9 @@ func oneName(c *cobra.Command, args []string) error {
 func addUser(c *call, roles []string) error {
 	body, err := passwordBody(c)
 	for _, role := range roles { // check the roles before creating the user
-		err = cmp.Or(err, c.get(admin.Path("roles", role), nil))
+		err = cmp.Or(err, c.get(adminapi.Path("roles", role), nil))
 	}
-	path := admin.Path("users", c.args[0])
+	path := adminapi.Path("users", c.args[0])
 	if c.is("inherit") {
 		path += "?inherit=true"
 	}
@@ -101,7 +101,7 @@ func addUser(c *call, roles []string) error {
 			`user %s was created; give it permissions with "oncemq grant set" or "oncemq user roles"`,
 			c.args[0])
 	}
-	if err := c.do(http.MethodPut, admin.Path("users", c.args[0], "access"), admin.Access{Roles: roles}, nil); err != nil {
+	if err := c.do(http.MethodPut, adminapi.Path("users", c.args[0], "access"), adminapi.Access{Roles: roles}, nil); err != nil {
 		return fmt.Errorf("user %s was created, but setting its roles failed: %w", c.args[0], err)
 	}
 	return c.printResult(result, "user %s was created with roles: %s", c.args[0], strings.Join(roles, ", "))

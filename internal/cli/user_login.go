@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -31,8 +31,8 @@ func testLogin(c *call) (err error) {
 			return err
 		}
 	}
-	var t admin.LoginTest
-	if err := c.do(http.MethodPost, admin.Path("users", c.args[0], "login-test"), body, &t); err != nil {
+	var t adminapi.LoginTest
+	if err := c.do(http.MethodPost, adminapi.Path("users", c.args[0], "login-test"), body, &t); err != nil {
 		return err
 	}
 	lines := []string{"source    " + t.Source}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -36,7 +36,7 @@ func changePassword(c *call) error {
 		body["retain_current"] = true
 		earlier = "the old password works until --discard-old"
 	}
-	if err := c.do(http.MethodPut, admin.Path("users", c.args[0], "password"), body, nil); err != nil {
+	if err := c.do(http.MethodPut, adminapi.Path("users", c.args[0], "password"), body, nil); err != nil {
 		return err
 	}
 	return c.printPasswordChange("user %s has a new password; %s", c.args[0], earlier)
@@ -45,7 +45,7 @@ func changePassword(c *call) error {
 // printPasswordChange adds the user's API tokens to the result, because whoever knew a password may have made one.
 func (c *call) printPasswordChange(format string, args ...any) error {
 	user, text := c.args[0], fmt.Sprintf(format, args...)
-	found, err := list[admin.User](c, "users", "name="+user)
+	found, err := list[adminapi.User](c, "users", "name="+user)
 	if err != nil { // the change is made, and needs no permission to view
 		c.PrintErrln("warning: any API tokens of the user stay valid, and cannot be listed:", err)
 	}
@@ -76,7 +76,7 @@ func discardOldPassword(c *call) error {
 			return err
 		}
 	}
-	if err := c.do(http.MethodDelete, admin.Path("users", user, "old-password"), nil, nil); err != nil {
+	if err := c.do(http.MethodDelete, adminapi.Path("users", user, "old-password"), nil, nil); err != nil {
 		return err
 	}
 	return c.printPasswordChange("only the newest password of user %s works now", user)
@@ -84,7 +84,7 @@ func discardOldPassword(c *call) error {
 
 // oldPasswordWarning says which of a user's connections would close with the old password, or returns "".
 func oldPasswordWarning(c *call, user string) string {
-	all, err := list[admin.Connection](c, "connections", "user="+user)
+	all, err := list[adminapi.Connection](c, "connections", "user="+user)
 	if err != nil {
 		return fmt.Sprint("the connections are not checked: ", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -140,12 +141,12 @@ func (n adminNode) Message(dst []byte, inc command.Incarnation, position uint64)
 	return n.b.Message(dst, inc, position)
 }
 
-func (n adminNode) ClusterTime(time.Time) time.Time              { return time.UnixMilli(n.b.Now) }
-func (adminNode) Status() admin.Status                           { return admin.Status{Node: 1, Leader: 1} }
-func (adminNode) Ready() map[string]error                        { return nil }
-func (adminNode) Cluster(context.Context) (admin.Cluster, error) { return admin.Cluster{}, nil }
-func (adminNode) StallTime() time.Duration                       { return time.Minute }
-func (adminNode) Blocked() []refused.Blocked                     { return nil }
-func (adminNode) Refusals() []refused.Series                     { return nil }
-func (adminNode) Connected() []uint64                            { return nil }
-func (adminNode) Rates(string) (stored, consumed float64)        { return 0, 0 }
+func (n adminNode) ClusterTime(time.Time) time.Time                 { return time.UnixMilli(n.b.Now) }
+func (adminNode) Status() adminapi.Status                           { return adminapi.Status{Node: 1, Leader: 1} }
+func (adminNode) Ready() map[string]error                           { return nil }
+func (adminNode) Cluster(context.Context) (adminapi.Cluster, error) { return adminapi.Cluster{}, nil }
+func (adminNode) StallTime() time.Duration                          { return time.Minute }
+func (adminNode) Blocked() []refused.Blocked                        { return nil }
+func (adminNode) Refusals() []refused.Series                        { return nil }
+func (adminNode) Connected() []uint64                               { return nil }
+func (adminNode) Rates(string) (stored, consumed float64)           { return 0, 0 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/admin/tasks"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -38,7 +39,7 @@ type adminNode struct {
 	stop    *stopFlag
 	service *service
 
-	certificates func() []admin.Certificate
+	certificates func() []adminapi.Certificate
 	// overreach is a stored policy that exceeds a user's grants, or nil. Node.watch keeps it current.
 	overreach atomic.Pointer[state.Overreach]
 	// security is nil until Node.watchSecurity has run.
@@ -49,7 +50,7 @@ type adminNode struct {
 }
 
 // Status implements admin.Node.
-func (a *adminNode) Status() admin.Status {
+func (a *adminNode) Status() adminapi.Status {
 	st := a.Replica.Status()
 	capacity := a.CapacityStatus()
 	scrub := a.ScrubStatus()
@@ -82,31 +83,31 @@ func (a *adminNode) Status() admin.Status {
 	}
 	security := cmp.Or(a.security.Load(), &securityFindings{})
 	all = append(all, security.alarms...)
-	names := admin.Names(st.Names)
-	return admin.Status{
+	names := adminapi.Names(st.Names)
+	return adminapi.Status{
 		Name:         cmp.Or(names[uint64(st.Node)], a.service.node.opts.Config.Name),
 		MissingPeers: missingPeers(&st),
 		Node:         uint64(st.Node), Leader: uint64(st.Leader), Role: st.Role, Term: st.Term, AppliedIndex: st.Applied,
 		PID: a.pid, Version: a.version, Safety: safety, Recovering: st.Recovering, Certificates: certificates,
 		LagMillis: st.Lag.Milliseconds(), Capacity: showCapacity(capacity), Warnings: security.warnings,
 		Alarms:     explained(names, all),
-		Scrub:      admin.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
+		Scrub:      adminapi.Scrub{Passes: scrub.Passes, Bytes: scrub.Bytes, Corruption: scrub.Corruption},
 		PeerAlarms: explained(names, append(slowPeers, tightPeers...)),
 	}
 }
 
 // explained adds the names of nodes to the alarms, in place.
-func explained(names admin.Names, alarms []string) []string {
+func explained(names adminapi.Names, alarms []string) []string {
 	for i, alarm := range alarms {
 		alarms[i] = names.Explain(alarm)
 	}
 	return alarms
 }
 
-func missingPeers(st *replica.Status) (missing []admin.MissingPeer) {
+func missingPeers(st *replica.Status) (missing []adminapi.MissingPeer) {
 	for _, p := range st.Peers {
 		if node := uint64(p.Node); !p.Reachable {
-			missing = append(missing, admin.MissingPeer{Node: node, Name: st.Names[node], Since: p.MissingSince.UTC()})
+			missing = append(missing, adminapi.MissingPeer{Node: node, Name: st.Names[node], Since: p.MissingSince.UTC()})
 		}
 	}
 	return missing
@@ -146,7 +147,7 @@ func (n *Node) ownToken() auth.Password {
 	if n.opts.Config.Dev {
 		return ""
 	}
-	file, token := filepath.Join(n.opts.Config.Data, admin.TokenFile), admin.NewToken("")
+	file, token := filepath.Join(n.opts.Config.Data, adminapi.TokenFile), admin.NewToken("")
 	if text, _ := input.FromFile(context.Background(), file, input.Token); len(text) >= len(token) {
 		return auth.Password(text)
 	}
@@ -158,9 +159,9 @@ func (n *Node) ownToken() auth.Password {
 }
 
 // resources implements admin.Config.Resources.
-func (n *Node) resources() admin.Resources {
+func (n *Node) resources() adminapi.Resources {
 	capacity := showCapacity(n.replica.CapacityStatus())
-	return admin.Resources{
+	return adminapi.Resources{
 		Node: uint64(n.replica.Status().Node), Version: n.opts.Version,
 		MemoryUsed: residentMemory(), MemoryLimit: uint64(PlanMemory(n.opts.Config.Sizes).Total),
 		Disk: capacity.Disk, DiskFree: capacity.DiskFree, DiskTotal: capacity.DiskTotal,
@@ -176,7 +177,7 @@ func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
 	case holdOffQuery:
 		n.server.RefuseFor(holdOffFor)
 		return []byte("{}"), nil
-	case admin.ResourcesList:
+	case adminapi.ResourcesList:
 		return admin.EncodeResources(n.resources()), nil
 	case admin.InspectionList:
 		return admin.EncodeResources(n.inspect(ctx)), nil

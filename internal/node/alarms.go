@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/health"
@@ -19,8 +19,8 @@ import (
 const lagAlarm = 2 * time.Second
 
 // showCapacity converts the replica's disk and memory status to its form in the admin API.
-func showCapacity(r replica.CapacityStatus) admin.Room {
-	return admin.Room{
+func showCapacity(r replica.CapacityStatus) adminapi.Room {
+	return adminapi.Room{
 		Cluster: r.Cluster.Overall.String(), Disks: r.Cluster.Disk.String(), Memory: r.Cluster.Memory.String(),
 		MemoryUsed: r.Cluster.Used, MemoryBudget: r.Cluster.Budget,
 		Disk: r.Disk.String(), DiskFree: r.Free, DiskTotal: r.Total, DiskReserve: r.Reserve, DiskReserveHeld: r.Held, Waiting: r.Waiting,

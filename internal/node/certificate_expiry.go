@@ -5,18 +5,18 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 const (
 	// expiryNotice is how long before a certificate expires the log begins to say so.
-	expiryNotice = admin.DefaultCertDays * 24 * time.Hour
+	expiryNotice = adminapi.DefaultCertDays * 24 * time.Hour
 	// expiryReminder is the time between two such lines.
 	expiryReminder = 24 * time.Hour
 )
 
 // expiryAlarms returns a sentence for each of the node's certificates that has expired.
-func expiryAlarms(certificates []admin.Certificate, now time.Time) (list []string) {
+func expiryAlarms(certificates []adminapi.Certificate, now time.Time) (list []string) {
 	for _, c := range certificates {
 		if now.After(c.Expires) {
 			list = append(list, fmt.Sprintf("this node's certificate for %s expired at %s, so they cannot connect with TLS: "+

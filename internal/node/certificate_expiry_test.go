@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func TestExpiryIsAnnouncedDailyAndThenRaisesAnAlarm(t *testing.T) {
 	expires := time.Date(2030, 1, 20, 12, 30, 0, 0, time.UTC)
-	certificates := []admin.Certificate{
+	certificates := []adminapi.Certificate{
 		{For: "clients", Expires: expires}, {For: "nodes", Expires: expires.AddDate(1, 0, 0)},
 	}
 	var out strings.Builder
@@ -27,7 +27,7 @@ func TestExpiryIsAnnouncedDailyAndThenRaisesAnAlarm(t *testing.T) {
 		}
 	}
 	levels := regexp.MustCompile(`WARN|ERROR`).FindAllString(out.String(), -1)
-	want := append(slices.Repeat([]string{"WARN"}, admin.DefaultCertDays), "ERROR", "ERROR")
+	want := append(slices.Repeat([]string{"WARN"}, adminapi.DefaultCertDays), "ERROR", "ERROR")
 	if !slices.Equal(levels, want) {
 		t.Errorf("want a line each day about the certificate for clients, got:\n%s", &out)
 	}

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/admin/tasks"
 	"github.com/oncemq/oncemq/internal/config"
@@ -39,10 +39,10 @@ func definitionsFault(cfg *config.Serve, err error) error {
 // applyDefinitions applies the file of the setting definitions, and admits clients once that is complete. It returns
 // nil also if it must be called again: the file has many changes, or the cluster is unavailable.
 func (n *Node) applyDefinitions(ctx context.Context) error {
-	want := admin.Definitions{Text: n.opts.definitions, ForDevelopment: true}
+	want := adminapi.Definitions{Text: n.opts.definitions, ForDevelopment: true}
 	plan, err := tasks.Service{}.Apply(ctx, n.admin.Client(), want, time.Now().Add(time.Minute))
 	switch {
-	case ctx.Err() != nil || admin.StatusOf(err) == http.StatusServiceUnavailable:
+	case ctx.Err() != nil || adminapi.StatusOf(err) == http.StatusServiceUnavailable:
 	case err != nil:
 		return definitionsFault(&n.opts.Config, err)
 	case len(plan.Changes) == 0:

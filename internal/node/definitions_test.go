@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
@@ -56,7 +56,7 @@ func definitionsWhenReady(t *testing.T, cfg config.Serve, log io.Writer) (have *
 	defer cancel()
 	exportErr := errors.New("the node was never ready")
 	ready := lineFunc(func(string) {
-		have, exportErr = definitions.Export(ctx, admin.Client{Addr: cfg.Admin})
+		have, exportErr = definitions.Export(ctx, adminapi.Client{Addr: cfg.Admin})
 		cancel()
 	})
 	testkit.Must(t, Serve(ctx, Options{Config: cfg, Ready: ready, Logger: slog.New(slog.NewTextHandler(log, nil))}))
@@ -94,7 +94,7 @@ func TestNodeAdmitsNoClientAndIsNotReadyBeforeItsDefinitions(t *testing.T) {
 		if conn, err := net.Dial("tcp", cfg.Listen); err == nil {
 			t.Errorf("a client was admitted at %s (%v)", line, conn.Close())
 		}
-		err := admin.Call(t.Context(), cfg.Admin, http.MethodGet, "/readyz", nil, nil)
+		err := adminapi.Call(t.Context(), cfg.Admin, http.MethodGet, "/readyz", nil, nil)
 		if err == nil || !strings.Contains(err.Error(), errDefining.Error()) {
 			t.Errorf("/readyz answered %v at %s", err, line)
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/export"
 	"github.com/oncemq/oncemq/internal/message"
 )
@@ -74,7 +74,7 @@ func TestExportAndImport(t *testing.T) {
 		t.Fatal(err)
 	}
 	var lines bytes.Buffer
-	r, err := export.Export(ctx, api, admin.Browse{Queue: "from"}, &lines)
+	r, err := export.Export(ctx, api, adminapi.Browse{Queue: "from"}, &lines)
 	if err != nil || r.Messages != count-4 {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -82,7 +82,7 @@ func TestExportAndImport(t *testing.T) {
 		t.Errorf("the first line: %.200s", lines.String())
 	}
 	depth := func(queue string) uint64 {
-		var q admin.Queue
+		var q adminapi.Queue
 		if err := api.Call(ctx, http.MethodGet, "/api/v1/queues/"+queue, nil, &q); err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +104,7 @@ func TestExportAndImport(t *testing.T) {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	var again bytes.Buffer
-	if _, err := export.Export(ctx, api, admin.Browse{Queue: "to"}, &again); err != nil {
+	if _, err := export.Export(ctx, api, adminapi.Browse{Queue: "to"}, &again); err != nil {
 		t.Fatal(err)
 	}
 	a, b := withoutLocations(t, lines.Bytes()), withoutLocations(t, again.Bytes())
@@ -112,10 +112,10 @@ func TestExportAndImport(t *testing.T) {
 		t.Errorf("%d messages were exported, %d are there, or they differ", len(a), len(b))
 	}
 	var tail bytes.Buffer
-	if r, err := export.Export(ctx, api, admin.Browse{Queue: "to", After: r.Position}, &tail); err != nil || r.Messages > count-4 {
+	if r, err := export.Export(ctx, api, adminapi.Browse{Queue: "to", After: r.Position}, &tail); err != nil || r.Messages > count-4 {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if _, err := export.Export(ctx, api, admin.Browse{Queue: "none"}, &tail); !strings.Contains(fmt.Sprint(err), "no queue") {
+	if _, err := export.Export(ctx, api, adminapi.Browse{Queue: "none"}, &tail); !strings.Contains(fmt.Sprint(err), "no queue") {
 		t.Errorf("a queue that isn't there: %v", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cluster/forming"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
@@ -125,7 +125,7 @@ func TestClusterThatGrewWithATokenIsNotCreatedAgain(t *testing.T) {
 	initCluster(t, first.Data)
 	startListed(t, first)
 	first.awaitReadyz(t, "status 200")
-	var made admin.JoinToken
+	var made adminapi.JoinToken
 	answer := first.call(t, "POST", "/api/v1/cluster/tokens")
 	testkit.Must(t, json.Unmarshal([]byte(answer[len("status 201 "):]), &made))
 	token, err := certs.ParseToken(made.Token)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -22,10 +23,10 @@ import (
 const inspectTimeout = 2500 * time.Millisecond
 
 // inspect implements admin.Config.Inspect.
-func (n *Node) inspect(ctx context.Context) admin.Resources {
+func (n *Node) inspect(ctx context.Context) adminapi.Resources {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	found, err := input.Await(ctx, func() (admin.Inspection, error) { return n.inspectFiles(ctx) })
+	found, err := input.Await(ctx, func() (adminapi.Inspection, error) { return n.inspectFiles(ctx) })
 	if err != nil {
 		found.StartFaults = []string{fmt.Sprintf("it could not read its files and its state within %v: "+
 			"check its disks and mounts, and repeat the check", inspectTimeout)}
@@ -36,7 +37,7 @@ func (n *Node) inspect(ctx context.Context) admin.Resources {
 }
 
 // inspectFiles may block beyond the end of ctx.
-func (n *Node) inspectFiles(ctx context.Context) (found admin.Inspection, err error) {
+func (n *Node) inspectFiles(ctx context.Context) (found adminapi.Inspection, err error) {
 	p := n.opts.process
 	select {
 	case p.inspecting <- struct{}{}:
@@ -59,7 +60,7 @@ func (n *Node) inspectFiles(ctx context.Context) (found admin.Inspection, err er
 
 // checkRestart returns the errors that a running node would meet if it started again, with its present flags and
 // environment. It notes in found what it cannot tell.
-func checkRestart(ctx context.Context, running *Options, found *admin.Inspection) error {
+func checkRestart(ctx context.Context, running *Options, found *adminapi.Inspection) error {
 	if running.Values == nil {
 		found.StartUnknown = "a program has configured it"
 		return nil
@@ -117,13 +118,13 @@ func checkNewPorts(next, running *config.Serve) (results []error) {
 	return results
 }
 
-// trustedCAs returns the value of admin.Inspection.CAs.
-func (n *Node) trustedCAs(ctx context.Context) (all []admin.TrustedCA, err error) {
+// trustedCAs returns the value of adminapi.Inspection.CAs.
+func (n *Node) trustedCAs(ctx context.Context) (all []adminapi.TrustedCA, err error) {
 	now := time.Now()
 	add := func(use string, ca *x509.Certificate, maybeUnused bool) {
 		if ca != nil {
 			all = append(all,
-				admin.TrustedCA{For: use, Subject: certs.Subject(ca), Expires: ca.NotAfter.UTC(), MaybeUnused: maybeUnused})
+				adminapi.TrustedCA{For: use, Subject: certs.Subject(ca), Expires: ca.NotAfter.UTC(), MaybeUnused: maybeUnused})
 		}
 	}
 	// A server needs only one CA of a bundle, and some CA of a system's bundle is always about to expire.

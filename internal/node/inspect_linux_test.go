@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -53,7 +53,7 @@ func TestRestartIsJudgedByThePresentFiles(t *testing.T) {
 		{"memory: 1GiB", "protocols: amqp", "protocols", "<nil>"},
 	} {
 		testkit.Must(t, os.WriteFile(running.Sources.File, []byte(strings.Replace(good, c.old, c.edited, 1)), 0o600))
-		var found admin.Inspection
+		var found adminapi.Inspection
 		err := checkRestart(t.Context(), &running, &found)
 		unknown := found.StartUnknown + strings.Join(found.Pending, " ")
 		if unknown != c.unknown || !strings.Contains(fmt.Sprint(err), c.fault) {

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
@@ -68,7 +68,7 @@ func startFirst(t *testing.T) *firstNode {
 // token creates a join token through the admin API.
 func (f *firstNode) token(t *testing.T) certs.Token {
 	t.Helper()
-	var made admin.JoinToken
+	var made adminapi.JoinToken
 	if err := f.api().Call(t.Context(), http.MethodPost, "/api/v1/cluster/tokens", nil, &made); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func (f *firstNode) token(t *testing.T) certs.Token {
 }
 
 // cluster asks the admin API for the members.
-func (f *firstNode) cluster(t *testing.T) (c admin.Cluster) {
+func (f *firstNode) cluster(t *testing.T) (c adminapi.Cluster) {
 	t.Helper()
 	if err := f.api().Call(t.Context(), http.MethodGet, "/api/v1/cluster", nil, &c); err != nil {
 		t.Fatal(err)

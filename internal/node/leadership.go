@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/transport/throttle"
@@ -29,7 +30,7 @@ func (l *leadership) Transfer(ctx context.Context, to uint64) error {
 	before := r.Status().Leader
 	err := r.Transfer(ctx, command.NodeID(to))
 	if errors.Is(err, replica.ErrNotLeading) {
-		return fmt.Errorf("%w: %s", admin.ErrNotMoved, admin.Names(r.Names()).Explain(err.Error()))
+		return fmt.Errorf("%w: %s", admin.ErrNotMoved, adminapi.Names(r.Names()).Explain(err.Error()))
 	}
 	if err == nil {
 		l.node.opts.Logger.Info("leadership was moved", "event", "raft.handover", "from", before, "to", r.Status().Leader)

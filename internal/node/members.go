@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -16,14 +17,14 @@ import (
 type members struct{ node *Node }
 
 // Cluster implements admin.Members.
-func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
+func (m *members) Cluster(ctx context.Context) (adminapi.Cluster, error) {
 	r := m.node.replica
 	identity, err := r.Identity()
 	if err != nil {
-		return admin.Cluster{}, err
+		return adminapi.Cluster{}, err
 	}
-	c := admin.Cluster{ID: hex.EncodeToString(identity.Cluster[:]), Timeline: identity.Timeline, Node: identity.Node}
-	found := make(chan admin.Cluster, 1)
+	c := adminapi.Cluster{ID: hex.EncodeToString(identity.Cluster[:]), Timeline: identity.Timeline, Node: identity.Node}
+	found := make(chan adminapi.Cluster, 1)
 	err = admin.ReadState(ctx, r, func(v *state.View) {
 		counts := countsOf(v)
 		config, _ := v.Configuration()
@@ -37,12 +38,12 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 		}
 		c.Site = v.ActiveSite()
 		for _, t := range v.Tokens() {
-			c.Tokens = append(c.Tokens, admin.OpenToken{Expires: time.UnixMilli(t.Expires).UTC(), Replace: uint64(t.Replace)})
+			c.Tokens = append(c.Tokens, adminapi.OpenToken{Expires: time.UnixMilli(t.Expires).UTC(), Replace: uint64(t.Replace)})
 		}
 		found <- c
 	})
 	if err != nil {
-		return admin.Cluster{}, err
+		return adminapi.Cluster{}, err
 	}
 	c = <-found
 	status := r.Status()
@@ -57,7 +58,7 @@ func (m *members) Cluster(ctx context.Context) (admin.Cluster, error) {
 }
 
 // addVersions fills in the feature levels, the skipped entries and the last "cluster set-time".
-func addVersions(v *state.View, c *admin.Cluster) {
+func addVersions(v *state.View, c *adminapi.Cluster) {
 	c.Level, c.LevelBy = v.Level()
 	c.Supported = command.Level
 	for _, x := range v.Members() {
@@ -69,18 +70,18 @@ func addVersions(v *state.View, c *admin.Cluster) {
 		c.Skipped = append(c.Skipped, s.Index)
 	}
 	if t := v.TimeSet(); t.Index != 0 {
-		c.TimeSet = &admin.TimeSet{
+		c.TimeSet = &adminapi.TimeSet{
 			Entry: t.Index, From: time.UnixMilli(t.From).UTC(), To: time.UnixMilli(t.To).UTC(), Node: uint64(t.Node), By: t.By,
 		}
 	}
 }
 
-func member(x *state.MemberInfo, connections int) admin.Member {
+func member(x *state.MemberInfo, connections int) adminapi.Member {
 	role := roleOf(x.Role)
 	if x.StandsBy() {
-		role = admin.RoleStandby
+		role = adminapi.RoleStandby
 	}
-	return admin.Member{
+	return adminapi.Member{
 		Node: uint64(x.ID), Name: x.Name, Site: x.Site, Role: role, Leaving: x.Leaving, Up: x.Up,
 		Connections: uint64(connections), Level: x.Level,
 		Peer: x.Addresses.Peer, AMQP: advertised(x.Addresses.AMQP), AMQPS: advertised(x.Addresses.AMQPS),
@@ -90,18 +91,18 @@ func member(x *state.MemberInfo, connections int) admin.Member {
 
 // Token implements admin.Members.
 func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uint64, site string) (
-	admin.JoinToken, command.Effect, error,
+	adminapi.JoinToken, command.Effect, error,
 ) {
 	n := m.node
 	if n.peerTLS.peers == nil {
-		return admin.JoinToken{}, command.Effect{}, admin.ErrNoJoining
+		return adminapi.JoinToken{}, command.Effect{}, admin.ErrNoJoining
 	}
 	if len(n.opts.formation.list()) == 1 && replace == 0 {
-		return admin.JoinToken{}, command.Effect{}, admin.ErrListOfOne
+		return adminapi.JoinToken{}, command.Effect{}, admin.ErrListOfOne
 	}
 	addresses, err := m.addresses(ctx)
 	if err != nil {
-		return admin.JoinToken{}, command.Effect{}, err
+		return adminapi.JoinToken{}, command.Effect{}, err
 	}
 	expires := n.replica.ClusterTime(time.Now()).Add(lifetime)
 	t := certs.NewToken(certs.Fingerprint(n.peerTLS.peers.CACertificate()), addresses)
@@ -109,11 +110,11 @@ func (m *members) Token(ctx context.Context, lifetime time.Duration, replace uin
 		Hash: t.Hash(), Expires: expires.UnixMilli(), Replace: command.NodeID(replace), Site: site,
 	})
 	if err != nil || eff.Refusal != nil {
-		return admin.JoinToken{}, eff, err
+		return adminapi.JoinToken{}, eff, err
 	}
 	n.opts.Logger.Info("a join token was created", "event", "audit.member", "expires", expires, "replace", replace,
 		"site", site)
-	return admin.JoinToken{Token: t.Text(), Expires: expires.UTC().Truncate(time.Second)}, eff, nil
+	return adminapi.JoinToken{Token: t.Text(), Expires: expires.UTC().Truncate(time.Second)}, eff, nil
 }
 
 // addresses returns the members' peer addresses, this node's first.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/budget"
@@ -267,12 +268,12 @@ func (o *Options) tlsConfig(port string) *tls.Config {
 }
 
 // certificates describes the certificates that the node currently presents.
-func (n *Node) certificates() (all []admin.Certificate) {
+func (n *Node) certificates() (all []adminapi.Certificate) {
 	if n.peerTLS.peers != nil {
-		all = append(all, admin.Certificate{For: "nodes", Expires: n.peerTLS.peers.Expires().UTC()})
+		all = append(all, adminapi.Certificate{For: "nodes", Expires: n.peerTLS.peers.Expires().UTC()})
 	}
 	if l := n.opts.process.tls; l != nil {
-		all = append(all, admin.Certificate{For: "clients", Expires: l.Expires().UTC()})
+		all = append(all, adminapi.Certificate{For: "clients", Expires: l.Expires().UTC()})
 	}
 	return all
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -111,7 +111,7 @@ func (r *running) waitReady(t *testing.T) {
 	}
 }
 
-func (r *running) status(t *testing.T) (st admin.Status) {
+func (r *running) status(t *testing.T) (st adminapi.Status) {
 	t.Helper()
 	if err := r.api().Call(t.Context(), http.MethodGet, "/api/v1/status", nil, &st); err != nil {
 		t.Fatal(err)
@@ -151,7 +151,7 @@ func TestSingleNodeServesTheAdminAPI(t *testing.T) {
 		t.Errorf("status %+v", st)
 	}
 	base := r.admin.Addr().String()
-	var q admin.Queue
+	var q adminapi.Queue
 	for _, step := range []struct {
 		method, path string
 		answer       any
@@ -163,15 +163,15 @@ func TestSingleNodeServesTheAdminAPI(t *testing.T) {
 		{http.MethodGet, "/api/v1/queues/orders", &q},
 		{http.MethodDelete, "/api/v1/queues/orders", nil},
 	} {
-		if err := admin.Call(t.Context(), base, step.method, step.path, nil, step.answer); err != nil {
+		if err := adminapi.Call(t.Context(), base, step.method, step.path, nil, step.answer); err != nil {
 			t.Errorf("%s %s: %v", step.method, step.path, err)
 		}
 	}
-	if !reflect.DeepEqual(q, admin.Queue{Kind: admin.KindQueue, Name: "orders", Workable: new(uint64(0))}) {
+	if !reflect.DeepEqual(q, adminapi.Queue{Kind: adminapi.KindQueue, Name: "orders", Workable: new(uint64(0))}) {
 		t.Errorf("queue %+v", q)
 	}
-	var status *admin.StatusError
-	if err := admin.Call(t.Context(), base, http.MethodGet, "/api/v1/queues/orders", nil, nil); !errors.As(err, &status) || status.Code != 404 {
+	var status *adminapi.StatusError
+	if err := adminapi.Call(t.Context(), base, http.MethodGet, "/api/v1/queues/orders", nil, nil); !errors.As(err, &status) || status.Code != 404 {
 		t.Errorf("a deleted queue: %v, want 404", err)
 	}
 	r.stopAndCheck(t)
@@ -256,13 +256,13 @@ func TestGracefulStopOfTheLeader(t *testing.T) {
 	}
 	nodes[lead].stopAndCheck(t)
 	other := nodes[(lead+1)%3]
-	var q admin.Queue
+	var q adminapi.Queue
 	if err := other.api().Call(t.Context(), http.MethodGet, "/api/v1/queues/orders", nil, &q); err != nil || q.Depth != total {
 		t.Errorf("queue after the stop: %+v, %v; want %d messages", q, err, total)
 	}
 }
 
 // api returns a client for the node's admin API, with the node's own token.
-func (n *Node) api() admin.Client {
-	return admin.Client{Addr: n.admin.Addr().String(), Token: n.ownToken()}
+func (n *Node) api() adminapi.Client {
+	return adminapi.Client{Addr: n.admin.Addr().String(), Token: n.ownToken()}
 }

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/events"
 	"github.com/oncemq/oncemq/internal/admin/metrics"
 	"github.com/oncemq/oncemq/internal/admin/samples"
@@ -95,17 +95,17 @@ func (p *process) configure(cfg *config.Serve) (*certs.Listener, error) {
 }
 
 // Settings implements admin.Process.
-func (p *process) Settings() []admin.Setting {
+func (p *process) Settings() []adminapi.Setting {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return ShowSettings(p.values)
 }
 
 // ShowSettings converts values to their form in the admin API.
-func ShowSettings(values config.Values) (all []admin.Setting) {
+func ShowSettings(values config.Values) (all []adminapi.Setting) {
 	for _, v := range values {
 		if v.Traits&config.Hidden == 0 || v.Origin != config.FromDefault {
-			s := admin.Setting{Name: v.Name, Value: v.Text, Origin: v.Origin, Reloads: v.Traits&config.Reloads != 0}
+			s := adminapi.Setting{Name: v.Name, Value: v.Text, Origin: v.Origin, Reloads: v.Traits&config.Reloads != 0}
 			s.Default = v.DefaultText()
 			all = append(all, s)
 		}
@@ -120,7 +120,7 @@ func (p *process) BackedUp(at time.Time) { p.backedUp.Store(at.Unix()) }
 func (p *process) Events() []events.Event { return p.log.Recent() }
 
 // Reload implements admin.Process.
-func (p *process) Reload() (admin.Reloaded, error) {
+func (p *process) Reload() (adminapi.Reloaded, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	done, err := p.reload()
@@ -132,7 +132,7 @@ func (p *process) Reload() (admin.Reloaded, error) {
 	return done, err
 }
 
-func (p *process) reload() (done admin.Reloaded, err error) {
+func (p *process) reload() (done adminapi.Reloaded, err error) {
 	if p.values == nil {
 		return done, errors.New("this node was configured by a program and has no settings to reload")
 	}
@@ -155,7 +155,7 @@ func (p *process) reload() (done admin.Reloaded, err error) {
 	if both {
 		p.tls.Adopt(tls)
 	}
-	done, p.values = admin.Reloaded{Changed: []string{}, Restart: []string{}}, slices.Clone(p.values)
+	done, p.values = adminapi.Reloaded{Changed: []string{}, Restart: []string{}}, slices.Clone(p.values)
 	for i, v := range values {
 		switch {
 		case v.Text == p.values[i].Text:

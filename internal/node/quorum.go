@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
@@ -18,15 +19,15 @@ import (
 const askTimeout = 3 * time.Second
 
 // Quorum implements admin.Leadership. A node sees only its own connections, so it asks the other voters about theirs.
-func (l *leadership) Quorum(ctx context.Context) (admin.Quorum, error) {
+func (l *leadership) Quorum(ctx context.Context) (adminapi.Quorum, error) {
 	st := l.node.replica.Status()
 	voters := slices.Concat(st.Configuration.Voters, st.Configuration.Outgoing)
 	if !st.MayStop {
 		own := l.node.view.Status()
-		return admin.Quorum{Why: strings.TrimSuffix(st.Stop+"; "+own.Missing(), "; ")}, nil
+		return adminapi.Quorum{Why: strings.TrimSuffix(st.Stop+"; "+own.Missing(), "; ")}, nil
 	}
 	if st.Alone || !slices.Contains(voters, st.Node) {
-		return admin.Quorum{MayStop: true, Why: st.Stop}, nil
+		return adminapi.Quorum{MayStop: true, Why: st.Stop}, nil
 	}
 	others := slices.DeleteFunc(connectedPeers(st), func(id uint64) bool {
 		return !slices.Contains(voters, command.NodeID(id))
@@ -35,8 +36,8 @@ func (l *leadership) Quorum(ctx context.Context) (admin.Quorum, error) {
 }
 
 // quorumWithout tells whether the other voters, which have given these answers, could go on without the node of st.
-func quorumWithout(st *replica.Status, answers []admin.Resources) admin.Quorum {
-	links := admin.PeerLinksOf(answers)
+func quorumWithout(st *replica.Status, answers []adminapi.Resources) adminapi.Quorum {
+	links := adminapi.PeerLinksOf(answers)
 	unchecked := ""
 	for _, voters := range [][]command.NodeID{st.Configuration.Voters, st.Configuration.Outgoing} {
 		var fit []uint64
@@ -49,30 +50,30 @@ func quorumWithout(st *replica.Status, answers []admin.Resources) admin.Quorum {
 		switch {
 		case len(voters) == 0:
 		case len(fit) < majority:
-			return admin.Quorum{Why: "too few of the other voters answer that they are up to date"}
+			return adminapi.Quorum{Why: "too few of the other voters answer that they are up to date"}
 		case !links.CanElect(fit, majority):
 			why := []string{"without this node, no voter would reach a majority"}
-			return admin.Quorum{Why: strings.Join(append(why, links.Faults(fit, st.Names)...), "; ")}
+			return adminapi.Quorum{Why: strings.Join(append(why, links.Faults(fit, st.Names)...), "; ")}
 		case unchecked == "":
 			unchecked = links.Unchecked(fit, st.Names)
 		}
 	}
 	if unchecked != "" {
-		return admin.Quorum{MayStop: true, Why: st.Stop + "; not checked: " + unchecked}
+		return adminapi.Quorum{MayStop: true, Why: st.Stop + "; not checked: " + unchecked}
 	}
-	return admin.Quorum{MayStop: true, Why: st.Stop}
+	return adminapi.Quorum{MayStop: true, Why: st.Stop}
 }
 
 // askResources asks other nodes at the same time, and leaves out those that do not answer within askTimeout. An old
 // release refuses the question, and then gets an answer with only its ID.
-func (n *Node) askResources(ctx context.Context, nodes []uint64) []admin.Resources {
+func (n *Node) askResources(ctx context.Context, nodes []uint64) []adminapi.Resources {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	all := make([]admin.Resources, len(nodes))
+	all := make([]adminapi.Resources, len(nodes))
 	var requests sync.WaitGroup
 	for i, node := range nodes {
 		requests.Go(func() {
-			text, err := n.replica.AskActivity(ctx, node, admin.ResourcesList)
+			text, err := n.replica.AskActivity(ctx, node, adminapi.ResourcesList)
 			answers, _ := admin.DecodeResources(text)
 			switch {
 			case len(answers) > 0:
@@ -83,5 +84,5 @@ func (n *Node) askResources(ctx context.Context, nodes []uint64) []admin.Resourc
 		})
 	}
 	requests.Wait()
-	return slices.DeleteFunc(all, func(r admin.Resources) bool { return r.Node == 0 })
+	return slices.DeleteFunc(all, func(r adminapi.Resources) bool { return r.Node == 0 })
 }

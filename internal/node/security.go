@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/bridge/host"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/config"
@@ -17,7 +18,7 @@ import (
 // securityEvery is how often a node rechecks its clients' certificates and passwords, and the bridges' secrets.
 const securityEvery = time.Second
 
-// securityFindings are sentences for the fields of the same names in admin.Status.
+// securityFindings are sentences for the fields of the same names in adminapi.Status.
 type securityFindings struct{ alarms, warnings []string }
 
 func (p *process) setSecurity(s config.Security) {
@@ -111,7 +112,7 @@ func (n *Node) checkBridgePasswords(ctx context.Context, last securityFindings) 
 	for _, b := range bridges {
 		switch {
 		case b.Password != "":
-			warning := admin.StoredPasswordWarning(b.Name)
+			warning := adminapi.StoredPasswordWarning(b.Name)
 			found.warnings = append(found.warnings, warning)
 			if !slices.Contains(last.warnings, warning) {
 				n.opts.Logger.Warn(warning, "event", "bridge.password", "bridge", b.Name)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -28,9 +29,9 @@ type service struct {
 func (s *service) drained() bool { return s.node.server.Drained() }
 
 // Service implements admin.Service.
-func (s *service) Service() admin.NodeService {
+func (s *service) Service() adminapi.NodeService {
 	st := s.node.replica.Status()
-	return admin.NodeService{
+	return adminapi.NodeService{
 		Node: uint64(st.Node), Drained: s.drained(), Leads: st.Leader == st.Node, Connections: s.node.server.Stats().Connections,
 	}
 }
@@ -63,7 +64,7 @@ func (s *service) end() {
 
 // Drain implements admin.Service. It moves leadership before the clients, so that they find a leader as soon as
 // they reconnect.
-func (s *service) Drain(over, grace time.Duration) admin.NodeService {
+func (s *service) Drain(over, grace time.Duration) adminapi.NodeService {
 	if !s.drained() {
 		s.node.opts.Logger.Info("the node is drained", "event", "node.service", "node", s.node.opts.Config.Node,
 			"over", over, "grace", grace)
@@ -96,7 +97,7 @@ func (s *service) drainToStop(ctx context.Context) {
 }
 
 // Undrain implements admin.Service.
-func (s *service) Undrain() admin.NodeService {
+func (s *service) Undrain() adminapi.NodeService {
 	s.begin(func(context.Context) {})
 	s.node.server.Undrain()
 	s.node.replica.SetDrained(false)
@@ -106,10 +107,10 @@ func (s *service) Undrain() admin.NodeService {
 
 // Rebalance implements admin.Service. It uses the replicated connection counts, so all nodes compute the same
 // average. Nodes that avoid leading get no share, unless no other node takes clients.
-func (s *service) Rebalance(ctx context.Context, over time.Duration) (admin.Rebalanced, error) {
+func (s *service) Rebalance(ctx context.Context, over time.Duration) (adminapi.Rebalanced, error) {
 	counts, err := s.node.connections(ctx)
 	if err != nil {
-		return admin.Rebalanced{}, err
+		return adminapi.Rebalanced{}, err
 	}
 	avoiding := s.node.avoidingNodes()
 	keepsNone := s.node.opts.Config.AvoidLeading
@@ -131,7 +132,7 @@ func (s *service) Rebalance(ctx context.Context, over time.Duration) (admin.Reba
 			own = c.connections
 		}
 	}
-	r := admin.Rebalanced{Connections: own, Average: (all + max(up, 1) - 1) / max(up, 1)}
+	r := adminapi.Rebalanced{Connections: own, Average: (all + max(up, 1) - 1) / max(up, 1)}
 	r.Closing = max(own-r.Average, 0)
 	if keepsNone {
 		r.Closing = own
@@ -140,7 +141,7 @@ func (s *service) Rebalance(ctx context.Context, over time.Duration) (admin.Reba
 		s.node.opts.Logger.Info("closing connections to rebalance", "event", "node.service", "connections", own,
 			"average", r.Average, "closing", r.Closing, "over", over)
 		s.begin(func(ctx context.Context) {
-			_ = s.node.moveClients(ctx, func() error { return s.node.server.Shed(ctx, r.Closing, over, admin.DefaultGrace) })
+			_ = s.node.moveClients(ctx, func() error { return s.node.server.Shed(ctx, r.Closing, over, adminapi.DefaultGrace) })
 		})
 	}
 	return r, nil

@@ -4,16 +4,16 @@ import (
 	"net"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
 // setup collects the facts for "oncemq check production".
-func (n *Node) setup() *admin.Setup {
+func (n *Node) setup() *adminapi.Setup {
 	cfg := &n.opts.Config
 	status := n.view.Status()
 	own := n.addresses()
-	s := &admin.Setup{
+	s := &adminapi.Setup{
 		MachineMemory: uint64(machineMemory()),
 		SyncSeconds:   n.opts.process.metrics.MedianSync().Seconds(),
 		Certificates:  status.Certificates,

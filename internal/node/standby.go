@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 )
 
@@ -29,15 +30,15 @@ func (n *Node) shedWhileStandby(ctx context.Context) {
 	}
 }
 
-func showLag(l *replica.StandbyLag) *admin.Lag {
+func showLag(l *replica.StandbyLag) *adminapi.Lag {
 	if l == nil {
 		return nil
 	}
-	return &admin.Lag{Seconds: l.Time.Seconds(), Bytes: l.Bytes, Unknown: l.Unknown}
+	return &adminapi.Lag{Seconds: l.Time.Seconds(), Bytes: l.Bytes, Unknown: l.Unknown}
 }
 
 // lagOf returns a standby's lag, or nil if it is not known.
-func lagOf(st *replica.Status, node uint64) *admin.Lag {
+func lagOf(st *replica.Status, node uint64) *adminapi.Lag {
 	for i := range st.Standbys {
 		if uint64(st.Standbys[i].Node) == node {
 			return showLag(&st.Standbys[i])
@@ -47,19 +48,19 @@ func lagOf(st *replica.Status, node uint64) *admin.Lag {
 }
 
 // Promote implements admin.Promoter.
-func (m *members) Promote(ctx context.Context, start bool) (admin.Promotion, error) {
+func (m *members) Promote(ctx context.Context, start bool) (adminapi.Promotion, error) {
 	r := m.node.replica
 	plan, err := r.PlanPromotion(ctx)
-	p := admin.Promotion{
+	p := adminapi.Promotion{
 		Site: plan.Site, Timeline: plan.Timeline, Node: uint64(plan.Chosen.Node), Entry: plan.Chosen.Index,
 		Newest: time.UnixMilli(plan.Chosen.Wall).UTC(), SilentSeconds: plan.Chosen.Silence.Seconds(),
-		Lag: showLag(plan.Chosen.Lag), Unreachable: []admin.Unreachable{},
+		Lag: showLag(plan.Chosen.Lag), Unreachable: []adminapi.Unreachable{},
 	}
 	for _, x := range r.Members() {
 		if x.ID == plan.Chosen.Node {
 			p.Name = x.Name
 		} else if why := plan.Unreachable[x.ID]; why != nil {
-			p.Unreachable = append(p.Unreachable, admin.Unreachable{Node: uint64(x.ID), Name: x.Name, Error: why.Error()})
+			p.Unreachable = append(p.Unreachable, adminapi.Unreachable{Node: uint64(x.ID), Name: x.Name, Error: why.Error()})
 		}
 	}
 	if err == nil && start {

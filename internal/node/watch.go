@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/events"
 	"github.com/oncemq/oncemq/internal/admin/metrics"
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -34,7 +35,7 @@ func (n *Node) leads() bool {
 func (n *Node) scrape(w http.ResponseWriter, r *http.Request, only *regexp.Regexp) {
 	p := n.opts.process
 	var own *metrics.Node
-	maxQueues := admin.MaxPage
+	maxQueues := adminapi.MaxPage
 	if only == nil {
 		maxQueues, own = p.watch.Load().MetricsQueues, &metrics.Node{
 			Status: n.view.Status(), Replica: n.replica.Status(), Server: n.server.Stats(), Ready: n.view.Ready(), Events: p.log.Counts(),
@@ -110,7 +111,7 @@ func (n *Node) publish(ctx context.Context, e *events.Event) {
 		{Key: "event", Value: e.Code},
 		{Key: "level", Value: e.Level},
 		{Key: "node", Value: int64(n.opts.Config.Node)},
-		{Key: "node_name", Value: admin.Names(n.replica.Names()).Of(n.opts.Config.Node)},
+		{Key: "node_name", Value: adminapi.Names(n.replica.Names()).Of(n.opts.Config.Node)},
 	})
 	// A failure is not logged, because that would create another event to publish.
 	_, _ = n.replica.Request(ctx, &command.Publish{Address: topic, Message: message.AppendAMQPValue(m, string(body))})

@@ -11,32 +11,32 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input/yamldoc"
 )
 
 // File is the content of a definitions file. Its maps are keyed by name, or by pattern for policies.
 type File struct {
-	Queues        []string                      `json:"queues,omitempty"`
-	Topics        []string                      `json:"topics,omitempty"`
-	Subscriptions []Subscription                `json:"subscriptions,omitempty"`
-	Policies      map[string]admin.Settings     `json:"policies,omitempty"`
-	Roles         map[string]admin.Access       `json:"roles,omitempty"`
-	Users         map[string]admin.Access       `json:"users,omitempty"`
-	Routes        map[string]admin.RouteSpec    `json:"routes,omitempty"`
-	Schedules     map[string]admin.ScheduleSpec `json:"schedules,omitempty"`
-	Bridges       map[string]admin.BridgeSpec   `json:"bridges,omitempty"`
+	Queues        []string                         `json:"queues,omitempty"`
+	Topics        []string                         `json:"topics,omitempty"`
+	Subscriptions []Subscription                   `json:"subscriptions,omitempty"`
+	Policies      map[string]adminapi.Settings     `json:"policies,omitempty"`
+	Roles         map[string]adminapi.Access       `json:"roles,omitempty"`
+	Users         map[string]adminapi.Access       `json:"users,omitempty"`
+	Routes        map[string]adminapi.RouteSpec    `json:"routes,omitempty"`
+	Schedules     map[string]adminapi.ScheduleSpec `json:"schedules,omitempty"`
+	Bridges       map[string]adminapi.BridgeSpec   `json:"bridges,omitempty"`
 
 	source yamldoc.Node // what Parse has read
 
 	// Export fills these in.
-	found     map[string]admin.Queue                 // all addresses
-	histories []admin.Queue                          // those that have records
-	durable   map[subscriptionKey]admin.Subscription // all durable subscriptions
-	hasUser   map[string]bool                        // all users, also external ones
-	hasSecret map[string]bool                        // the users that have a password or a valid API token
-	level     uint32                                 // the cluster's feature level, or 0 if it is not known
+	found     map[string]adminapi.Queue                 // all addresses
+	histories []adminapi.Queue                          // those that have records
+	durable   map[subscriptionKey]adminapi.Subscription // all durable subscriptions
+	hasUser   map[string]bool                           // all users, also external ones
+	hasSecret map[string]bool                           // the users that have a password or a valid API token
+	level     uint32                                    // the cluster's feature level, or 0 if it is not known
 }
 
 // Empty reports whether the file defines nothing.
@@ -66,24 +66,24 @@ func (f *File) TrimForDevelopment(have *File) error {
 // Export reads a cluster's definitions. It omits the addresses that the broker creates by itself: temporary
 // addresses, wildcard addresses, event topics and default dead-letter queues. It also omits the subscriptions that the
 // file could not create in an empty cluster.
-func Export(ctx context.Context, api admin.Client) (*File, error) {
-	queues, _, err := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues",
+func Export(ctx context.Context, api adminapi.Client) (*File, error) {
+	queues, _, err := adminapi.List[adminapi.Queue](ctx, api, adminapi.Path("queues"), "queues",
 		url.Values{"fields": {"name,kind,temporary,depth,bytes,consumers,subscriptions"}})
 	if err != nil {
 		return nil, err
 	}
-	policies, _, err := admin.List[admin.Policy](ctx, api, admin.Path("policies"), "policies", nil)
-	roles, _, err2 := admin.List[admin.Role](ctx, api, admin.Path("roles"), "roles", nil)
-	users, _, err3 := admin.List[admin.User](ctx, api, admin.Path("users"), "users", nil)
+	policies, _, err := adminapi.List[adminapi.Policy](ctx, api, adminapi.Path("policies"), "policies", nil)
+	roles, _, err2 := adminapi.List[adminapi.Role](ctx, api, adminapi.Path("roles"), "roles", nil)
+	users, _, err3 := adminapi.List[adminapi.User](ctx, api, adminapi.Path("users"), "users", nil)
 	f := &File{
-		Policies: map[string]admin.Settings{}, Roles: map[string]admin.Access{}, Users: map[string]admin.Access{},
-		found: map[string]admin.Queue{}, hasUser: map[string]bool{}, hasSecret: map[string]bool{},
+		Policies: map[string]adminapi.Settings{}, Roles: map[string]adminapi.Access{}, Users: map[string]adminapi.Access{},
+		found: map[string]adminapi.Queue{}, hasUser: map[string]bool{}, hasSecret: map[string]bool{},
 	}
 	for _, q := range queues {
 		f.found[q.Name] = q
 		switch {
 		case isAutomatic(&q):
-		case q.Kind == admin.KindTopic:
+		case q.Kind == adminapi.KindTopic:
 			f.Topics = append(f.Topics, q.Name)
 		default:
 			f.Queues = append(f.Queues, q.Name)
@@ -103,7 +103,7 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 			continue
 		}
 		f.Users[u.Name] = u.Access
-		f.hasSecret[u.Name] = u.Password || slices.ContainsFunc(u.Tokens, func(t admin.Token) bool {
+		f.hasSecret[u.Name] = u.Password || slices.ContainsFunc(u.Tokens, func(t adminapi.Token) bool {
 			return t.Expires.IsZero() || t.Expires.After(time.Now())
 		})
 	}
@@ -113,24 +113,24 @@ func Export(ctx context.Context, api admin.Client) (*File, error) {
 }
 
 // isAutomatic reports whether the broker creates an address by itself.
-func isAutomatic(q *admin.Queue) bool {
+func isAutomatic(q *adminapi.Queue) bool {
 	return q.Temporary || strings.HasPrefix(q.Name, "$") || command.IsWildcard(q.Name) ||
 		strings.HasPrefix(q.Name, command.DeadLetterPrefix)
 }
 
-func (f *File) findHistories(ctx context.Context, api admin.Client) (err error) {
+func (f *File) findHistories(ctx context.Context, api adminapi.Client) (err error) {
 	for _, settings := range f.Policies {
 		if settings["history"] != nil {
-			f.histories, err = admin.HistoryQueues(ctx, api)
+			f.histories, err = adminapi.HistoryQueues(ctx, api)
 			break
 		}
 	}
 	return err
 }
 
-func (f *File) exportBridges(ctx context.Context, api admin.Client) error {
-	bridges, _, err := admin.List[admin.Bridge](ctx, api, admin.Path("bridges"), "bridges", nil)
-	f.Bridges = map[string]admin.BridgeSpec{}
+func (f *File) exportBridges(ctx context.Context, api adminapi.Client) error {
+	bridges, _, err := adminapi.List[adminapi.Bridge](ctx, api, adminapi.Path("bridges"), "bridges", nil)
+	f.Bridges = map[string]adminapi.BridgeSpec{}
 	for _, b := range bridges {
 		if b.State != command.BridgeRemoving.String() {
 			f.Bridges[b.Name] = b.BridgeSpec

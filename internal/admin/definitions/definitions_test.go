@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func TestFaultsOfFiles(t *testing.T) {
@@ -82,9 +82,9 @@ func plan(t *testing.T, cluster, file string) string {
 	if err != nil || err2 != nil {
 		t.Fatal(err, err2)
 	}
-	have.found, have.hasSecret = map[string]admin.Queue{}, map[string]bool{}
+	have.found, have.hasSecret = map[string]adminapi.Queue{}, map[string]bool{}
 	for _, name := range have.Queues {
-		have.found[name] = admin.Queue{Name: name, Kind: admin.KindQueue}
+		have.found[name] = adminapi.Queue{Name: name, Kind: adminapi.KindQueue}
 	}
 	for name := range have.Users {
 		have.hasSecret[name] = !strings.HasPrefix(name, "cert")

@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/input"
 )
 
@@ -40,10 +40,10 @@ type Change struct {
 	// WithSource marks a route that the creation of its source has put already.
 	WithSource bool `json:"-"`
 
-	routes    map[string]admin.RouteSpec // those that start at a new address
-	deletes   string                     // the path of the subscription that it removes or replaces, or empty
-	transfers string                     // the path of the subscription's owner if it changes that, or empty
-	loss      string                     // why Check refuses it, or empty
+	routes    map[string]adminapi.RouteSpec // those that start at a new address
+	deletes   string                        // the path of the subscription that it removes or replaces, or empty
+	transfers string                        // the path of the subscription's owner if it changes that, or empty
+	loss      string                        // why Check refuses it, or empty
 }
 
 // Diff returns the changes that make have, which Export returned, agree with want, in an order in which they can be
@@ -56,7 +56,7 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	policies, oldPolicies := compare("policy", have.Policies, want.Policies)
 	roles, oldRoles := compare("role", have.Roles, want.Roles)
 	users, oldUsers := compare("user", have.Users, want.Users)
-	wantedBridges := map[string]admin.BridgeSpec{}
+	wantedBridges := map[string]adminapi.BridgeSpec{}
 	for name, spec := range want.Bridges {
 		if have.lacksAwaitedTargets() {
 			spec.AwaitTarget = false // the files that migrate writes have it, and must still apply there
@@ -72,10 +72,10 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 	var sources []Change
 	routesFrom := newRoutesBySource(have, want)
 	for i, name := range slices.Concat(want.Queues, want.Topics) {
-		kind := admin.KindQueue
+		kind := adminapi.KindQueue
 		wanted[name] = true
 		if i >= len(want.Queues) {
-			kind = admin.KindTopic
+			kind = adminapi.KindTopic
 		}
 		switch q, exists := have.found[name]; {
 		case !exists && routesFrom[name] != nil:
@@ -123,14 +123,14 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 		changes = append(changes, c)
 		order.noteRemoval(q)
 	}
-	oldSubscriptions, keptSubscriptions := pruneSubscriptions(have, want, removedNames(changes, admin.KindTopic))
+	oldSubscriptions, keptSubscriptions := pruneSubscriptions(have, want, removedNames(changes, adminapi.KindTopic))
 	changes = append(changes, slices.Concat(oldSubscriptions, order.arrange(oldPolicies))...)
 	return append(changes, administratorsLast(have, oldUsers, oldRoles)...), append(kept, keptSubscriptions...), nil
 }
 
 // splitSubscriptions puts subscriptions before the routes that feed them, unless their topic is created with routes.
 func splitSubscriptions(
-	all []Change, routesFrom map[string]map[string]admin.RouteSpec, have *File,
+	all []Change, routesFrom map[string]map[string]adminapi.RouteSpec, have *File,
 ) (early, late []Change) {
 	for _, c := range all {
 		topic := c.To.(Subscription).Topic
@@ -161,14 +161,14 @@ func (c *Change) NeedsForce(force string) error {
 }
 
 // Policies returns a cluster's policies as they will be after the changes. It may modify all.
-func Policies(all []admin.Policy, changes []Change) []admin.Policy {
+func Policies(all []adminapi.Policy, changes []Change) []adminapi.Policy {
 	for _, c := range changes {
 		if c.Kind != "policy" {
 			continue
 		}
-		all = slices.DeleteFunc(all, func(p admin.Policy) bool { return p.Pattern == c.Name })
-		if settings, ok := c.To.(admin.Settings); ok {
-			all = append(all, admin.Policy{Pattern: c.Name, Settings: settings})
+		all = slices.DeleteFunc(all, func(p adminapi.Policy) bool { return p.Pattern == c.Name })
+		if settings, ok := c.To.(adminapi.Settings); ok {
+			all = append(all, adminapi.Policy{Pattern: c.Name, Settings: settings})
 		}
 	}
 	return all
@@ -199,7 +199,7 @@ func compare[T any](kind string, have, want map[string]T) (put, removed []Change
 
 // Apply makes the change. A new user or bridge has no password. It is not an error if the change has been made in
 // the meantime, for example by a second run with the same file.
-func (c *Change) Apply(ctx context.Context, api admin.Client) error {
+func (c *Change) Apply(ctx context.Context, api adminapi.Client) error {
 	if c.Kind == kindSubscription {
 		return c.applySubscription(ctx, api)
 	}
@@ -207,19 +207,19 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 		"policy": "policies", "role": "roles", "user": "users", "route": "routes", "bridge": "bridges",
 		kindSchedule: "schedules",
 	}[c.Kind]
-	path := admin.Path(list, c.Name)
+	path := adminapi.Path(list, c.Name)
 	if !ok {
-		path = admin.Path("queues", c.Name) + "?kind=" + c.Kind
+		path = adminapi.Path("queues", c.Name) + "?kind=" + c.Kind
 	}
 	if c.Action == Remove {
 		return c.remove(ctx, api, path)
 	}
 	if c.routes != nil {
-		return api.Call(ctx, http.MethodPut, path+"&routes=true", admin.FirstRoutes{Routes: c.routes}, nil)
+		return api.Call(ctx, http.MethodPut, path+"&routes=true", adminapi.FirstRoutes{Routes: c.routes}, nil)
 	}
 	if c.Replaces != "" {
 		err := api.Call(ctx, http.MethodPut, path+"?replaces="+url.QueryEscape(c.Replaces), c.To, nil)
-		if admin.StatusOf(err) != http.StatusNotImplemented { // below feature level 6, a rename takes two steps
+		if adminapi.StatusOf(err) != http.StatusNotImplemented { // below feature level 6, a rename takes two steps
 			return err
 		}
 	}
@@ -235,16 +235,16 @@ func (c *Change) Apply(ctx context.Context, api admin.Client) error {
 	return api.Call(ctx, http.MethodPut, path+"/access", c.To, nil)
 }
 
-func (c *Change) remove(ctx context.Context, api admin.Client, path string) error {
-	if !c.AnyMessages && slices.Contains([]string{admin.KindQueue, admin.KindTopic, kindSubscription}, c.Kind) {
-		path = admin.RemovingAtMost(path, c.Messages)
+func (c *Change) remove(ctx context.Context, api adminapi.Client, path string) error {
+	if !c.AnyMessages && slices.Contains([]string{adminapi.KindQueue, adminapi.KindTopic, kindSubscription}, c.Kind) {
+		path = adminapi.RemovingAtMost(path, c.Messages)
 	}
 	return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, path, nil, nil))
 }
 
 // unless returns err, or nil if it is an answer with the given status.
 func unless(status int, err error) error {
-	if admin.StatusOf(err) == status {
+	if adminapi.StatusOf(err) == status {
 		return nil
 	}
 	return err

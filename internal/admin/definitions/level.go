@@ -7,18 +7,18 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Check returns an *admin.StatusError if one of the changes needs a higher feature level, or would drop messages that
+// Check returns an *adminapi.StatusError if one of the changes needs a higher feature level, or would drop messages that
 // the file does not ask to drop. Call it before the first is applied, so that a file is not applied in part.
-func Check(ctx context.Context, api admin.Source, changes []Change) error {
+func Check(ctx context.Context, api adminapi.Source, changes []Change) error {
 	var newest Change
 	needed := uint32(command.Level1)
 	for _, c := range changes {
 		if c.loss != "" {
-			return &admin.StatusError{Code: http.StatusConflict, Text: "nothing was changed, because " + c.loss}
+			return &adminapi.StatusError{Code: http.StatusConflict, Text: "nothing was changed, because " + c.loss}
 		}
 		level, err := c.level()
 		if err != nil {
@@ -35,14 +35,14 @@ func Check(ctx context.Context, api admin.Source, changes []Change) error {
 	if err != nil || level >= needed {
 		return err
 	}
-	return &admin.StatusError{Code: http.StatusNotImplemented, Text: fmt.Sprintf(
+	return &adminapi.StatusError{Code: http.StatusNotImplemented, Text: fmt.Sprintf(
 		`%s %s needs feature level %d, and the cluster is at %d; nothing was changed: upgrade all nodes, `+
 			`then run "oncemq cluster finalize"`, newest.Kind, newest.Name, needed, level)}
 }
 
-func clusterLevel(ctx context.Context, api admin.Source) (uint32, error) {
-	var cluster admin.Cluster
-	err := api.Call(ctx, http.MethodGet, admin.Path("cluster"), nil, &cluster)
+func clusterLevel(ctx context.Context, api adminapi.Source) (uint32, error) {
+	var cluster adminapi.Cluster
+	err := api.Call(ctx, http.MethodGet, adminapi.Path("cluster"), nil, &cluster)
 	return cluster.Level, err
 }
 
@@ -53,9 +53,9 @@ func (f *File) lacksAwaitedTargets() bool { return f.level != 0 && !command.Awai
 func (c *Change) level() (level uint32, err error) {
 	var put command.Command
 	switch to := c.To.(type) {
-	case admin.Settings:
+	case adminapi.Settings:
 		put, err = policyPut(to)
-	case admin.Access:
+	case adminapi.Access:
 		access := &command.AccessPut{}
 		access.Access, err = to.Parse()
 		put = access
@@ -64,11 +64,11 @@ func (c *Change) level() (level uint32, err error) {
 		if c.Transfers() {
 			put = &command.SubscriptionTransfer{}
 		}
-	case admin.RouteSpec:
+	case adminapi.RouteSpec:
 		put, err = to.Parse(c.Name)
-	case admin.ScheduleSpec:
+	case adminapi.ScheduleSpec:
 		put, err = to.Parse(c.Name)
-	case admin.BridgeSpec:
+	case adminapi.BridgeSpec:
 		put, err = to.Parse(c.Name)
 	default:
 		return command.Level1, nil
@@ -80,17 +80,17 @@ func (c *Change) level() (level uint32, err error) {
 }
 
 // policyPut reads settings as the node will, which gets them as JSON.
-func policyPut(shown admin.Settings) (*command.PolicyPut, error) {
+func policyPut(shown adminapi.Settings) (*command.PolicyPut, error) {
 	text, err := json.Marshal(shown)
 	if err != nil {
 		return nil, err
 	}
-	var received admin.Settings
+	var received adminapi.Settings
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	if err := decoder.Decode(&received); err != nil {
 		return nil, err
 	}
-	values, err := admin.ParseSettings(received)
+	values, err := adminapi.ParseSettings(received)
 	return &command.PolicyPut{Values: values}, err
 }

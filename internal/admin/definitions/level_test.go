@@ -6,17 +6,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // clusterAt answers every request with a cluster at that feature level.
 type clusterAt struct {
-	admin.Source
+	adminapi.Source
 	level uint32
 }
 
 func (c clusterAt) Call(_ context.Context, _, _ string, _, answer any) error {
-	if cluster, ok := answer.(*admin.Cluster); ok {
+	if cluster, ok := answer.(*adminapi.Cluster); ok {
 		cluster.Level = c.level
 	}
 	return nil
@@ -58,7 +58,7 @@ func TestMigratedBridgeAppliesBelowLevel7WithoutAwaitingItsTarget(t *testing.T) 
 	const text = "bridges: {b: {from: a, to: 'amqp://localhost/b', await_target: true}}"
 	for level, want := range map[uint32]bool{0: true, 6: false, 7: true} {
 		changes := changesFor(t, &File{level: level}, text, false)
-		if got := changes[0].To.(admin.BridgeSpec).AwaitTarget; got != want {
+		if got := changes[0].To.(adminapi.BridgeSpec).AwaitTarget; got != want {
 			t.Errorf("at level %d, await_target is %v", level, got)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/input/yamldoc"
@@ -93,11 +93,11 @@ func each[T any](p *parser, entries map[string]T, check func(name string)) {
 func (p *parser) checkAddresses() {
 	seen := map[string]bool{}
 	for i, name := range slices.Concat(p.file.Queues, p.file.Topics) {
-		kind := admin.KindQueue
+		kind := adminapi.KindQueue
 		if i >= len(p.file.Queues) {
-			kind = admin.KindTopic
+			kind = adminapi.KindTopic
 		}
-		err := cmp.Or(admin.CheckName(name), admin.CheckNoPrefix(name))
+		err := cmp.Or(adminapi.CheckName(name), adminapi.CheckNoPrefix(name))
 		switch {
 		case seen[name]:
 			err = errors.New("it is listed twice; remove one")
@@ -110,11 +110,11 @@ func (p *parser) checkAddresses() {
 }
 
 func (p *parser) checkPolicy(pattern string) {
-	settings := admin.Settings{}
+	settings := adminapi.Settings{}
 	for _, name := range slices.Sorted(maps.Keys(p.file.Policies[pattern])) {
 		text, given := p.file.Policies[pattern][name].(string)
-		v, err := admin.ReadSetting(name, text)
-		if !given && admin.IsSetting(name) {
+		v, err := adminapi.ReadSetting(name, text)
+		if !given && adminapi.IsSetting(name) {
 			err = fmt.Errorf("%s has no value; add one, or remove the line", name)
 		}
 		p.fault(err, "policy", "policies", pattern, name)
@@ -122,21 +122,21 @@ func (p *parser) checkPolicy(pattern string) {
 			settings[name] = v
 		}
 	}
-	values, err := admin.ParsePolicy(pattern, settings)
+	values, err := adminapi.ParsePolicy(pattern, settings)
 	p.fault(err, "policy", "policies", pattern)
-	p.file.Policies[pattern] = admin.ShowSettings(values)
+	p.file.Policies[pattern] = adminapi.ShowSettings(values)
 }
 
 func (p *parser) checkBridge(name string) {
 	put, err := p.file.Bridges[name].Parse(name)
 	p.fault(err, "bridge", "bridges", name)
 	if err == nil {
-		p.file.Bridges[name] = admin.ShowBridge(&put.Bridge)
+		p.file.Bridges[name] = adminapi.ShowBridge(&put.Bridge)
 	}
 }
 
 func (p *parser) checkRole(name string) {
-	if r := p.file.Roles[name]; command.BuiltinRoles[name] != nil || len(r.Roles) > 0 || r.Limits != (admin.Limits{}) {
+	if r := p.file.Roles[name]; command.BuiltinRoles[name] != nil || len(r.Roles) > 0 || r.Limits != (adminapi.Limits{}) {
 		p.fault(errors.New("a role can have only grants, and cannot use the name of a built-in role"),
 			"role", "roles", name)
 	}
@@ -150,7 +150,7 @@ func (p *parser) checkUser(name string) {
 	p.checkAccess(p.file.Users, "user", name)
 }
 
-func (p *parser) checkAccess(all map[string]admin.Access, kind, name string) {
+func (p *parser) checkAccess(all map[string]adminapi.Access, kind, name string) {
 	for i, role := range all[name].Roles {
 		if _, exact := p.file.Roles[role]; !exact {
 			all[name].Roles[i] = input.Trim(role)
@@ -160,15 +160,15 @@ func (p *parser) checkAccess(all map[string]admin.Access, kind, name string) {
 		for i, permission := range all[name].Grants[pattern] {
 			all[name].Grants[pattern][i] = input.Trim(permission)
 		}
-		_, err := admin.Access{Grants: map[string][]string{pattern: all[name].Grants[pattern]}}.Parse()
-		if err = cmp.Or(err, admin.CheckNoPrefix(pattern)); err != nil {
+		_, err := adminapi.Access{Grants: map[string][]string{pattern: all[name].Grants[pattern]}}.Parse()
+		if err = cmp.Or(err, adminapi.CheckNoPrefix(pattern)); err != nil {
 			p.fault(err, kind, kind+"s", name, "grants", pattern)
 			return
 		}
 	}
 	a, err := all[name].Parse()
 	p.fault(err, kind, kind+"s", name)
-	all[name] = admin.ShowAccess(&a)
+	all[name] = adminapi.ShowAccess(&a)
 	for _, role := range a.Roles {
 		if _, ok := p.file.Roles[role]; !ok && command.BuiltinRoles[role] == nil {
 			known := slices.AppendSeq(slices.Collect(maps.Keys(p.file.Roles)), maps.Keys(command.BuiltinRoles))

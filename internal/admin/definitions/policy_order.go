@@ -5,21 +5,21 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // policyOrder arranges changes of policies so that no step drops what the file as a whole keeps. A limit for a wide
 // pattern, for example, must wait for the exception from it.
 type policyOrder struct {
-	now, final []admin.Policy
-	stocked    []admin.Queue // the addresses and histories that have messages
+	now, final []adminapi.Policy
+	stocked    []adminapi.Queue // the addresses and histories that have messages
 }
 
 func newPolicyOrder(have *File, all []Change) *policyOrder {
 	o := &policyOrder{stocked: slices.Clone(have.histories)}
 	for pattern, settings := range have.Policies {
-		o.now = append(o.now, admin.Policy{Pattern: pattern, Settings: settings})
+		o.now = append(o.now, adminapi.Policy{Pattern: pattern, Settings: settings})
 	}
 	o.final = Policies(slices.Clone(o.now), all)
 	for _, name := range slices.Sorted(maps.Keys(have.found)) {
@@ -31,8 +31,8 @@ func newPolicyOrder(have *File, all []Change) *policyOrder {
 }
 
 // noteRemoval notes that the messages of an address go to its history, in case that is on.
-func (o *policyOrder) noteRemoval(removed admin.Queue) {
-	if i := slices.IndexFunc(o.stocked, func(q admin.Queue) bool { return q.Name == removed.Name }); i >= 0 {
+func (o *policyOrder) noteRemoval(removed adminapi.Queue) {
+	if i := slices.IndexFunc(o.stocked, func(q adminapi.Queue) bool { return q.Name == removed.Name }); i >= 0 {
 		o.stocked[i].Name = command.HistoryName(removed.Name)
 	}
 }
@@ -57,18 +57,18 @@ func (o *policyOrder) arrange(pending []Change) []Change {
 // lossBy says why c cannot be the next change, or returns "".
 func (o *policyOrder) lossBy(c Change) string {
 	next := Policies(slices.Clone(o.now), []Change{c})
-	settings, _ := c.To.(admin.Settings)
+	settings, _ := c.To.(adminapi.Settings)
 	for i := range o.stocked {
 		q := &o.stocked[i]
 		address, _ := command.CutHistory(q.Name)
-		if !command.PolicyApplies(command.Level, c.Name, address) || admin.AtRisk(q, o.now, next) == 0 {
+		if !command.PolicyApplies(command.Level, c.Name, address) || adminapi.AtRisk(q, o.now, next) == 0 {
 			continue
 		}
-		if omitted := admin.OmittedSetting(q, o.now, next, settings); omitted != "" {
+		if omitted := adminapi.OmittedSetting(q, o.now, next, settings); omitted != "" {
 			return fmt.Sprintf("%q may drop its history without the setting %s of the policy %q; keep that setting, or "+
 				"first set it to what you want (history=0 drops all records)", address, omitted, c.Name)
 		}
-		if admin.AtRisk(q, o.final, next) > 0 || admin.AtRisk(q, o.now, o.final) == 0 {
+		if adminapi.AtRisk(q, o.final, next) > 0 || adminapi.AtRisk(q, o.now, o.final) == 0 {
 			return fmt.Sprintf("the policy %q may drop messages of %q before the other changes are made; "+
 				"first change or remove the other policies of that address", c.Name, q.Name)
 		}

@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-func (f *File) exportRoutes(ctx context.Context, api admin.Client) error {
-	routes, _, err := admin.List[admin.Route](ctx, api, admin.Path("routes"), "routes", nil)
-	f.Routes = map[string]admin.RouteSpec{}
+func (f *File) exportRoutes(ctx context.Context, api adminapi.Client) error {
+	routes, _, err := adminapi.List[adminapi.Route](ctx, api, adminapi.Path("routes"), "routes", nil)
+	f.Routes = map[string]adminapi.RouteSpec{}
 	for _, r := range routes {
 		f.Routes[r.Name] = r.RouteSpec
 		f.listDeadLetters(r.To)
@@ -98,14 +98,14 @@ func additionsFirst(puts []Change) []Change {
 }
 
 // newRoutesBySource returns the routes that only want has, by their source and then by name.
-func newRoutesBySource(have, want *File) map[string]map[string]admin.RouteSpec {
-	all := map[string]map[string]admin.RouteSpec{}
+func newRoutesBySource(have, want *File) map[string]map[string]adminapi.RouteSpec {
+	all := map[string]map[string]adminapi.RouteSpec{}
 	for name, r := range want.Routes {
 		if _, exists := have.Routes[name]; exists {
 			continue
 		}
 		if all[r.From] == nil {
-			all[r.From] = map[string]admin.RouteSpec{}
+			all[r.From] = map[string]adminapi.RouteSpec{}
 		}
 		all[r.From][name] = r
 	}

@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func TestRoutesChangeWithoutACycleOrAGap(t *testing.T) {
 	have := &File{
 		Queues: []string{"a", "b"},
-		Routes: map[string]admin.RouteSpec{"old": {From: "a", To: "b"}},
-		found:  map[string]admin.Queue{"a": {Name: "a", Kind: "queue"}, "b": {Name: "b", Kind: "queue"}},
+		Routes: map[string]adminapi.RouteSpec{"old": {From: "a", To: "b"}},
+		found:  map[string]adminapi.Queue{"a": {Name: "a", Kind: "queue"}, "b": {Name: "b", Kind: "queue"}},
 	}
 	for _, c := range []struct {
 		file  string

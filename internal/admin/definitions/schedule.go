@@ -8,15 +8,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 const kindSchedule = "schedule"
 
-func (f *File) exportSchedules(ctx context.Context, api admin.Client) error {
-	schedules, _, err := admin.List[admin.Schedule](ctx, api, admin.Path("schedules"), "schedules", nil)
-	f.Schedules = map[string]admin.ScheduleSpec{}
+func (f *File) exportSchedules(ctx context.Context, api adminapi.Client) error {
+	schedules, _, err := adminapi.List[adminapi.Schedule](ctx, api, adminapi.Path("schedules"), "schedules", nil)
+	f.Schedules = map[string]adminapi.ScheduleSpec{}
 	for _, s := range schedules {
 		f.Schedules[s.Name] = s.ScheduleSpec
 		f.listDeadLetters(s.To)
@@ -36,7 +36,7 @@ func (p *parser) checkSchedule(name string) {
 	put, err := p.file.Schedules[name].Parse(name)
 	p.fault(err, kindSchedule, "schedules", name)
 	if err == nil {
-		p.file.Schedules[name] = admin.ShowSchedule(&put.Schedule)
+		p.file.Schedules[name] = adminapi.ShowSchedule(&put.Schedule)
 	}
 }
 

@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func TestChangesOfSchedules(t *testing.T) {
 	have := &File{
 		Queues:    []string{"a"},
-		Schedules: map[string]admin.ScheduleSpec{"old": {To: "a", Cron: "0 2 * * *", Zone: "UTC", Body: "{}"}},
-		found:     map[string]admin.Queue{"a": {Name: "a", Kind: "queue"}},
+		Schedules: map[string]adminapi.ScheduleSpec{"old": {To: "a", Cron: "0 2 * * *", Zone: "UTC", Body: "{}"}},
+		found:     map[string]adminapi.Queue{"a": {Name: "a", Kind: "queue"}},
 	}
 	for file, want := range map[string]string{
 		"old: {to: a, cron: ' 0  2 * * * '}":                  "",

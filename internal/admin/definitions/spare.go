@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -69,11 +69,11 @@ func newCreators(want *File) *creators {
 
 // reason returns why an address is kept, or "" if it is not. Automatic creation counts only if the file asks
 // for it: it is the default, so otherwise nothing could be pruned.
-func (c *creators) reason(q *admin.Queue) string {
+func (c *creators) reason(q *adminapi.Queue) string {
 	if name := c.usedBy[q.Name]; name != "" {
 		return name + " uses it"
 	}
-	if reason := c.targets[q.Name]; reason != "" && q.Kind == admin.KindQueue {
+	if reason := c.targets[q.Name]; reason != "" && q.Kind == adminapi.KindQueue {
 		return reason
 	}
 	if matching := c.autoCreate.Matching(q.Name); len(matching) > 0 {
@@ -92,7 +92,7 @@ func (f *File) administers(user string) bool {
 
 // permitOf returns the grants of a user and of its roles. It has none if the file lacks that user.
 func (f *File) permitOf(user string) *command.Permit {
-	grantsOf := func(a admin.Access) []command.Grant {
+	grantsOf := func(a adminapi.Access) []command.Grant {
 		parsed, _ := a.Parse() // Parse or the cluster has checked it
 		return parsed.Grants
 	}
@@ -124,7 +124,7 @@ func keepAdministrator(have, want *File) (*File, []Kept) {
 	unlisted := slices.IndexFunc(admins, func(u string) bool { _, listed := want.Users[u]; return !listed })
 	user := admins[max(unlisted, 0)]
 	extended := *want
-	extended.Users, extended.Roles = map[string]admin.Access{}, map[string]admin.Access{}
+	extended.Users, extended.Roles = map[string]adminapi.Access{}, map[string]adminapi.Access{}
 	maps.Copy(extended.Users, want.Users)
 	maps.Copy(extended.Roles, want.Roles)
 	extended.Users[user] = have.Users[user]

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/input/yamldoc"
@@ -24,7 +24,7 @@ const kindSubscription = "subscription"
 // Subscription is a durable subscription of a topic. Its User must be given.
 type Subscription struct {
 	Topic string `json:"topic"`
-	admin.NewSubscription
+	adminapi.NewSubscription
 }
 
 // subscriptionKey identifies a durable subscription in a cluster, whatever its topic.
@@ -59,16 +59,16 @@ func (s Subscription) equals(other Subscription) bool {
 }
 
 // subscriptionOf leaves out Shared if there is no client ID, which implies it.
-func subscriptionOf(s *admin.Subscription) Subscription {
-	return Subscription{s.Topic, admin.NewSubscription{
+func subscriptionOf(s *adminapi.Subscription) Subscription {
+	return Subscription{s.Topic, adminapi.NewSubscription{
 		Name: s.Name, User: s.User, Client: s.Client, Shared: s.Shared && s.Client != "", Selector: s.SelectorText,
 	}}
 }
 
 // exportSubscriptions needs the topics and users of f.
-func (f *File) exportSubscriptions(ctx context.Context, api admin.Client) error {
-	all, _, err := admin.List[admin.Subscription](ctx, api, admin.Path("subscriptions"), "subscriptions", nil)
-	f.durable = map[subscriptionKey]admin.Subscription{}
+func (f *File) exportSubscriptions(ctx context.Context, api adminapi.Client) error {
+	all, _, err := adminapi.List[adminapi.Subscription](ctx, api, adminapi.Path("subscriptions"), "subscriptions", nil)
+	f.durable = map[subscriptionKey]adminapi.Subscription{}
 	for _, s := range all {
 		if !s.Durable {
 			continue
@@ -84,7 +84,7 @@ func (f *File) exportSubscriptions(ctx context.Context, api admin.Client) error 
 
 // whyNotExported says why the exported file could not create s in an empty cluster, or returns "". A prune keeps such a
 // subscription, because its absence from a file means nothing.
-func (f *File) whyNotExported(s *admin.Subscription) string {
+func (f *File) whyNotExported(s *adminapi.Subscription) string {
 	_, isLocal := f.Users[s.User]
 	switch topic := f.found[s.Topic]; {
 	case s.User == command.BridgePrincipal:
@@ -111,7 +111,7 @@ func (p *parser) checkSubscriptions() {
 		case seen[s.key()]:
 			err = errors.New("its user has another one with that name; use a name of its own for each, even in another topic")
 		}
-		if err = cmp.Or(err, admin.CheckNoPrefix(s.Topic)); err != nil && len(p.faults) < yamldoc.MaxFaults {
+		if err = cmp.Or(err, adminapi.CheckNoPrefix(s.Topic)); err != nil && len(p.faults) < yamldoc.MaxFaults {
 			p.faults = append(p.faults, p.file.atSubscription(i, err))
 		}
 		seen[s.key()] = true
@@ -186,11 +186,11 @@ func predecessors(have, want *File) map[subscriptionKey]subscriptionKey {
 
 // transfer returns the change that hands old to another user. It counts as in use, and so needs force: the file may
 // just as well mean a second subscription, and its user must then not get the messages of the first.
-func transfer(old *admin.Subscription, user string) Change {
+func transfer(old *adminapi.Subscription, user string) Change {
 	was, to := subscriptionOf(old), subscriptionOf(old)
 	to.User = user
 	c := Change{Action: Update, Kind: kindSubscription, Name: was.fullName(), Was: was, To: to}
-	c.transfers = admin.Path("queues", old.Topic, "subscriptions", old.ID, "owner")
+	c.transfers = adminapi.Path("queues", old.Topic, "subscriptions", old.ID, "owner")
 	c.InUse = fmt.Sprintf("%s, passing from user %s to %s", input.Counted(old.Depth, "message"), old.User, user)
 	if old.Consumers > 0 {
 		c.loss = fmt.Sprintf("subscription %s would pass to user %s, and has consumers: stop them first, or list it "+
@@ -235,9 +235,9 @@ func diffSubscriptions(have, want *File) (changes []Change, err error) {
 func checkSubscriptionEnds(have, want *File, s Subscription) error {
 	_, isListed := want.Users[s.User]
 	switch {
-	case have.found[s.Topic].Kind != admin.KindTopic && command.IsWildcard(s.Topic):
+	case have.found[s.Topic].Kind != adminapi.KindTopic && command.IsWildcard(s.Topic):
 		return errors.New("only its consumer can create the subscription of a wildcard")
-	case have.found[s.Topic].Kind != admin.KindTopic && !slices.Contains(want.Topics, s.Topic):
+	case have.found[s.Topic].Kind != adminapi.KindTopic && !slices.Contains(want.Topics, s.Topic):
 		return fmt.Errorf("there is no topic %.300q: list it under topics", s.Topic)
 	case !isListed && !have.hasUser[s.User] && s.User != command.Anonymous:
 		return fmt.Errorf("there is no user %.300q: list it under users", s.User)
@@ -278,8 +278,8 @@ func pruneSubscriptions(have, want *File, removedTopics map[string]bool) (change
 }
 
 // noteDeletion makes c delete a subscription. Even an empty one counts as in use, because it collects later messages.
-func (c *Change) noteDeletion(old *admin.Subscription) {
-	c.deletes = admin.Path("queues", old.Topic, "subscriptions", old.ID)
+func (c *Change) noteDeletion(old *adminapi.Subscription) {
+	c.deletes = adminapi.Path("queues", old.Topic, "subscriptions", old.ID)
 	c.InUse = input.Counted(old.Depth, "message") + ", " + input.Counted(old.Consumers, "consumer")
 	c.Messages = old.Depth
 	if old.Consumers > 0 {
@@ -288,17 +288,17 @@ func (c *Change) noteDeletion(old *admin.Subscription) {
 }
 
 // applySubscription deletes a subscription only if it is in the way, since a create can also make it permanent.
-func (c *Change) applySubscription(ctx context.Context, api admin.Client) error {
+func (c *Change) applySubscription(ctx context.Context, api adminapi.Client) error {
 	s, isWanted := c.To.(Subscription)
 	if !isWanted {
 		return c.remove(ctx, api, c.deletes)
 	}
 	if c.transfers != "" {
-		return api.Call(ctx, http.MethodPut, c.transfers, admin.SubscriptionOwner{User: s.User}, nil)
+		return api.Call(ctx, http.MethodPut, c.transfers, adminapi.SubscriptionOwner{User: s.User}, nil)
 	}
-	path := admin.Path("queues", s.Topic, "subscriptions")
+	path := adminapi.Path("queues", s.Topic, "subscriptions")
 	err := api.Call(ctx, http.MethodPost, path, s.NewSubscription, nil)
-	if c.deletes == "" || admin.StatusOf(err) != http.StatusConflict {
+	if c.deletes == "" || adminapi.StatusOf(err) != http.StatusConflict {
 		return err
 	}
 	if err := c.remove(ctx, api, c.deletes); err != nil {

@@ -8,46 +8,46 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // Belongings are the things that are tied to users' names, and so outlive the users.
 type Belongings struct {
-	Subscriptions []admin.Subscription
-	Transactions  []admin.Transaction
-	Routes        map[string]admin.RouteSpec // by name
-	Schedules     map[string]admin.ScheduleSpec
+	Subscriptions []adminapi.Subscription
+	Transactions  []adminapi.Transaction
+	Routes        map[string]adminapi.RouteSpec // by name
+	Schedules     map[string]adminapi.ScheduleSpec
 	// Certificates is set if the answering node takes client certificates. It cannot know which ones exist.
 	Certificates bool
 }
 
 // ReadBelongings returns those that the caller may view. The conditions in where, such as user=shop, narrow the
 // subscriptions and transactions. With an error of from, it still returns what it could read.
-func ReadBelongings(ctx context.Context, from admin.Source, where ...string) (Belongings, error) {
-	subscriptions, err1 := list[admin.Subscription](ctx, from, "subscriptions", where...)
-	transactions, err2 := list[admin.Transaction](ctx, from, "transactions", where...)
-	routes, err3 := list[admin.Route](ctx, from, "routes")
-	settings, _, err4 := admin.List[admin.Setting](ctx, from, admin.Path("node", "config"), "settings", nil)
-	b := Belongings{Subscriptions: subscriptions, Transactions: transactions, Routes: map[string]admin.RouteSpec{}}
+func ReadBelongings(ctx context.Context, from adminapi.Source, where ...string) (Belongings, error) {
+	subscriptions, err1 := list[adminapi.Subscription](ctx, from, "subscriptions", where...)
+	transactions, err2 := list[adminapi.Transaction](ctx, from, "transactions", where...)
+	routes, err3 := list[adminapi.Route](ctx, from, "routes")
+	settings, _, err4 := adminapi.List[adminapi.Setting](ctx, from, adminapi.Path("node", "config"), "settings", nil)
+	b := Belongings{Subscriptions: subscriptions, Transactions: transactions, Routes: map[string]adminapi.RouteSpec{}}
 	for _, r := range routes {
 		b.Routes[r.Name] = r.RouteSpec
 	}
-	b.Schedules = map[string]admin.ScheduleSpec{}
-	schedules, err5 := list[admin.Schedule](ctx, from, "schedules", "owner!=")
+	b.Schedules = map[string]adminapi.ScheduleSpec{}
+	schedules, err5 := list[adminapi.Schedule](ctx, from, "schedules", "owner!=")
 	for _, s := range schedules {
 		b.Schedules[s.Name] = s.ScheduleSpec
 	}
-	if admin.StatusOf(err5) == http.StatusNotFound { // during an upgrade, the node may not know schedules yet
+	if adminapi.StatusOf(err5) == http.StatusNotFound { // during an upgrade, the node may not know schedules yet
 		err5 = nil
 	}
 	b.Certificates = slices.ContainsFunc(settings,
-		func(s admin.Setting) bool { return s.Name == "tls-client-ca" && s.Value != "" })
+		func(s adminapi.Setting) bool { return s.Name == "tls-client-ca" && s.Value != "" })
 	return b, cmp.Or(err1, err2, err3, err4, err5)
 }
 
 // LeftBy returns what stays if the user is deleted. It does not judge whether that is the last administrator.
-func (b *Belongings) LeftBy(user string) admin.UserRemoval {
-	r := admin.UserRemoval{Subscriptions: []admin.Subscription{}, Transactions: []admin.Transaction{}}
+func (b *Belongings) LeftBy(user string) adminapi.UserRemoval {
+	r := adminapi.UserRemoval{Subscriptions: []adminapi.Subscription{}, Transactions: []adminapi.Transaction{}}
 	for _, s := range b.Subscriptions {
 		if s.User == user && s.Durable {
 			r.Subscriptions = append(r.Subscriptions, s)
@@ -76,7 +76,7 @@ func (b *Belongings) LeftBy(user string) admin.UserRemoval {
 	return r
 }
 
-func ownershipWarnings(user string, r *admin.UserRemoval) []string {
+func ownershipWarnings(user string, r *adminapi.UserRemoval) []string {
 	warnings := []string{}
 	var subscriptions, transactions []string
 	for _, s := range r.Subscriptions {

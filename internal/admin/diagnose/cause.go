@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 var (
@@ -44,23 +44,23 @@ const maxGroups = 100
 
 // grouper counts dead letters by their source, reason and cause.
 type grouper struct {
-	index map[admin.Death]int
-	all   []admin.DeadLetterGroup
+	index map[adminapi.Death]int
+	all   []adminapi.DeadLetterGroup
 	// last and lastCause cache one result, so that a flood of equal descriptions skips the regular expressions.
 	last, lastCause string
 }
 
-func (g *grouper) add(death admin.Death) {
+func (g *grouper) add(death adminapi.Death) {
 	if death.Description != g.last {
 		g.last, g.lastCause = death.Description, Cause(death.Description)
 	}
-	key := admin.Death{Queue: death.Queue, Reason: death.Reason, Description: g.lastCause}
+	key := adminapi.Death{Queue: death.Queue, Reason: death.Reason, Description: g.lastCause}
 	if _, known := g.index[key]; !known && len(g.index) >= maxGroups {
 		key.Description = "(others)"
 	}
 	if _, known := g.index[key]; !known {
 		g.index[key] = len(g.all)
-		g.all = append(g.all, admin.DeadLetterGroup{Death: key, Example: death.Description})
+		g.all = append(g.all, adminapi.DeadLetterGroup{Death: key, Example: death.Description})
 		if key.Description == g.lastCause {
 			g.all[g.index[key]].Description = death.Description // until one differs
 		}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func TestCauseMasksNumbersAndIDs(t *testing.T) {
@@ -32,14 +32,14 @@ func TestCauseMasksNumbersAndIDs(t *testing.T) {
 }
 
 func TestOneBugIsOneGroup(t *testing.T) {
-	g := grouper{index: map[admin.Death]int{}}
+	g := grouper{index: map[adminapi.Death]int{}}
 	for i := range 28 {
-		g.add(admin.Death{Description: fmt.Sprintf("order %d not found", i)})
-		g.add(admin.Death{Description: "timed out after 30 s"})
+		g.add(adminapi.Death{Description: fmt.Sprintf("order %d not found", i)})
+		g.add(adminapi.Death{Description: "timed out after 30 s"})
 	}
-	want := []admin.DeadLetterGroup{
-		{Death: admin.Death{Description: "order * not found"}, Messages: 28, Example: "order 0 not found"},
-		{Death: admin.Death{Description: "timed out after 30 s"}, Messages: 28, Example: "timed out after 30 s"},
+	want := []adminapi.DeadLetterGroup{
+		{Death: adminapi.Death{Description: "order * not found"}, Messages: 28, Example: "order 0 not found"},
+		{Death: adminapi.Death{Description: "timed out after 30 s"}, Messages: 28, Example: "timed out after 30 s"},
 	}
 	if fmt.Sprint(g.all) != fmt.Sprint(want) {
 		t.Errorf("got %v, want %v", g.all, want)

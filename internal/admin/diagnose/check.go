@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 )
 
 // Check implements [admin.Diagnoses].
-func (Service) Check(ctx context.Context, from admin.Source, check admin.Check) admin.Finding {
+func (Service) Check(ctx context.Context, from adminapi.Source, check adminapi.Check) adminapi.Finding {
 	run := checks[check.Name]
 	if run == nil {
 		return Failed(check.Name, fmt.Errorf("there is no check %q", check.Name))
@@ -28,48 +28,48 @@ func (Service) Check(ctx context.Context, from admin.Source, check admin.Check) 
 	return f
 }
 
-var checks = map[string]func(context.Context, admin.Source, admin.Check) (admin.Finding, error){
+var checks = map[string]func(context.Context, adminapi.Source, adminapi.Check) (adminapi.Finding, error){
 	"ready": checkReady, "node": checkNode, "cluster": checkCluster,
 	"cert": checkCert, "disk": checkDisk, "queue": checkQueue, "standby": checkStandby,
 }
 
 // Failed returns the finding of a check that ended with err. It is critical if the node answered that the subject is
 // missing or unavailable. Otherwise the subject's health is unknown.
-func Failed(check string, err error) admin.Finding {
-	f := admin.Finding{Check: check, Status: admin.CheckUnknown, Text: err.Error(), Values: values{}}
-	if status := admin.StatusOf(err); status == http.StatusNotFound || status >= http.StatusServiceUnavailable {
-		f.Status = admin.CheckCritical
+func Failed(check string, err error) adminapi.Finding {
+	f := adminapi.Finding{Check: check, Status: adminapi.CheckUnknown, Text: err.Error(), Values: values{}}
+	if status := adminapi.StatusOf(err); status == http.StatusNotFound || status >= http.StatusServiceUnavailable {
+		f.Status = adminapi.CheckCritical
 	}
 	return f
 }
 
 type values = map[string]float64
 
-func finding(critical bool, measured values, format string, args ...any) admin.Finding {
-	f := admin.Finding{Status: admin.CheckOK, Text: fmt.Sprintf(format, args...), Values: measured}
+func finding(critical bool, measured values, format string, args ...any) adminapi.Finding {
+	f := adminapi.Finding{Status: adminapi.CheckOK, Text: fmt.Sprintf(format, args...), Values: measured}
 	if critical {
-		f.Status = admin.CheckCritical
+		f.Status = adminapi.CheckCritical
 	}
 	return f
 }
 
 // checkReady, like checkNode, counts a node that does not answer as critical rather than unknown.
-func checkReady(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
+func checkReady(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adminapi.Finding, error) {
 	if err := from.Call(ctx, http.MethodGet, "/readyz", nil, nil); err != nil {
 		return finding(true, values{}, "%v", err), nil
 	}
 	return finding(false, values{}, "the node is ready"), nil
 }
 
-func checkNode(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
+func checkNode(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adminapi.Finding, error) {
 	if err := from.Call(ctx, http.MethodGet, "/livez", nil, nil); err != nil {
 		return finding(true, values{}, "%v", err), nil
 	}
-	st, err := get[admin.Status](ctx, from, admin.Path("status"))
+	st, err := get[adminapi.Status](ctx, from, adminapi.Path("status"))
 	f := finding(len(st.Alarms) > 0 || st.Recovering != "", values{"alarms": float64(len(st.Alarms))},
 		"node %d, %s, %s: %s", st.Node, st.Role, st.Version,
 		cmp.Or(st.Recovering, strings.Join(st.Alarms, "; "), "no alarm"))
-	if legend := (admin.Names{st.Node: st.Name}).Legend(st.Node); !strings.HasSuffix(f.Text, legend) {
+	if legend := (adminapi.Names{st.Node: st.Name}).Legend(st.Node); !strings.HasSuffix(f.Text, legend) {
 		f.Text += legend
 	}
 	if missing := st.Missing(); missing != "" {
@@ -78,34 +78,34 @@ func checkNode(ctx context.Context, from admin.Source, _ admin.Check) (admin.Fin
 	return f, err
 }
 
-func checkCert(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
-	st, err := get[admin.Status](ctx, from, admin.Path("status"))
+func checkCert(ctx context.Context, from adminapi.Source, check adminapi.Check) (adminapi.Finding, error) {
+	st, err := get[adminapi.Status](ctx, from, adminapi.Path("status"))
 	if err != nil || len(st.Certificates) == 0 {
 		return finding(false, values{}, "the node has no certificate"), err
 	}
-	first := slices.MinFunc(st.Certificates, func(a, b admin.Certificate) int { return a.Expires.Compare(b.Expires) })
+	first := slices.MinFunc(st.Certificates, func(a, b adminapi.Certificate) int { return a.Expires.Compare(b.Expires) })
 	left := time.Until(first.Expires).Round(time.Second)
 	return finding(left.Hours() < 24*float64(check.Days), values{"left_seconds": left.Seconds()},
 		"the next certificate to expire is for %s, at %s", first.For, input.MomentText(first.Expires)), nil
 }
 
-func checkDisk(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
-	st, err := get[admin.Status](ctx, from, admin.Path("status"))
+func checkDisk(ctx context.Context, from adminapi.Source, check adminapi.Check) (adminapi.Finding, error) {
+	st, err := get[adminapi.Status](ctx, from, adminapi.Path("status"))
 	free, total := st.Capacity.DiskFree, st.Capacity.DiskTotal
 	return finding(st.Capacity.Disk != "ok" || free*100 < total*check.MinFree, values{"free_bytes": float64(free)},
 		"%d of %d MiB are free", free>>20, total>>20), err
 }
 
-func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
-	cluster, err := get[admin.Cluster](ctx, from, admin.Path("cluster"))
+func checkCluster(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adminapi.Finding, error) {
+	cluster, err := get[adminapi.Cluster](ctx, from, adminapi.Path("cluster"))
 	if err != nil {
-		return admin.Finding{}, withMissingPeers(ctx, from, err)
+		return adminapi.Finding{}, withMissingPeers(ctx, from, err)
 	}
 	up, down := membersUp(&cluster, false)
 	answers, note, err := confirmUp(ctx, from, &cluster, false)
 	members, voting := len(cluster.Members), 0
 	for _, m := range cluster.Members {
-		if m.Role == admin.RoleStandby {
+		if m.Role == adminapi.RoleStandby {
 			members--
 		} else if m.Up && m.Role == "voter" && !m.Leaving {
 			voting++
@@ -132,7 +132,7 @@ func checkCluster(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 const undrainAdvice = `run "oncemq cluster undrain" on the drained nodes`
 
 // tooManyDrained returns a sentence if drains leave fewer than two voters for clients, and otherwise "".
-func tooManyDrained(cluster *admin.Cluster, answers []admin.Resources) string {
+func tooManyDrained(cluster *adminapi.Cluster, answers []adminapi.Resources) string {
 	switch open := cluster.OpenVoters(answers); {
 	case len(open) > 1 || len(open) == len(cluster.OpenVoters(nil)):
 		return ""
@@ -147,25 +147,25 @@ func tooManyDrained(cluster *admin.Cluster, answers []admin.Resources) string {
 // up. The log calls a member up while it fetches a snapshot, and for some seconds after it hangs. The note names those
 // members, and the drained ones.
 func confirmUp(
-	ctx context.Context, from admin.Source, cluster *admin.Cluster, standbys bool,
-) (answers []admin.Resources, note string, err error) {
+	ctx context.Context, from adminapi.Source, cluster *adminapi.Cluster, standbys bool,
+) (answers []adminapi.Resources, note string, err error) {
 	if !command.MembersReportResources.In(cluster.Level) || cluster.Forming != "" {
 		return nil, "", nil // some members may be unable to answer
 	}
-	path := admin.Path("cluster", admin.ResourcesList)
+	path := adminapi.Path("cluster", adminapi.ResourcesList)
 	if !standbys {
 		path += "?standbys=false"
 	}
-	all, err := get[struct{ Resources []admin.Resources }](ctx, from, path)
+	all, err := get[struct{ Resources []adminapi.Resources }](ctx, from, path)
 	for i := range cluster.Members {
 		m := &cluster.Members[i]
-		caughtUp := func(r admin.Resources) bool { return r.Node == m.Node && !r.Behind }
+		caughtUp := func(r adminapi.Resources) bool { return r.Node == m.Node && !r.Behind }
 		switch {
-		case !m.Up || (m.Role == admin.RoleStandby) != standbys:
+		case !m.Up || (m.Role == adminapi.RoleStandby) != standbys:
 		case !slices.ContainsFunc(all.Resources, caughtUp):
 			m.Up = false
 			note += fmt.Sprintf("; node %d is still catching up, or does not answer", m.Node)
-		case admin.IsDrained(all.Resources, m.Node):
+		case adminapi.IsDrained(all.Resources, m.Node):
 			note += "; " + cmp.Or(m.Name, fmt.Sprint("node ", m.Node)) + " is drained"
 		}
 	}
@@ -173,28 +173,28 @@ func confirmUp(
 }
 
 // checkStandby is also critical if there is no standby.
-func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.Finding, error) {
-	cluster, err := get[admin.Cluster](ctx, from, admin.Path("cluster"))
+func checkStandby(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adminapi.Finding, error) {
+	cluster, err := get[adminapi.Cluster](ctx, from, adminapi.Path("cluster"))
 	if err != nil {
-		return admin.Finding{}, err
+		return adminapi.Finding{}, err
 	}
 	up, down := membersUp(&cluster, true)
 	answers, note, err := confirmUp(ctx, from, &cluster, true)
 	standbys := 0
 	current := 0
 	drained := 0
-	worst := admin.Lag{}
+	worst := adminapi.Lag{}
 	for _, m := range cluster.Members {
-		if m.Role != admin.RoleStandby {
+		if m.Role != adminapi.RoleStandby {
 			continue
 		}
 		standbys++
-		if admin.IsDrained(answers, m.Node) {
+		if adminapi.IsDrained(answers, m.Node) {
 			drained++
 		}
 		if m.Lag != nil {
-			worst = admin.Lag{Seconds: max(worst.Seconds, m.Lag.Seconds), Bytes: max(worst.Bytes, m.Lag.Bytes)}
-			if m.Up && !m.Lag.Unknown && m.Lag.Seconds < admin.StandbyLagLimit.Seconds() {
+			worst = adminapi.Lag{Seconds: max(worst.Seconds, m.Lag.Seconds), Bytes: max(worst.Bytes, m.Lag.Bytes)}
+			if m.Up && !m.Lag.Unknown && m.Lag.Seconds < adminapi.StandbyLagLimit.Seconds() {
 				current++
 			}
 		}
@@ -214,8 +214,8 @@ func checkStandby(ctx context.Context, from admin.Source, _ admin.Check) (admin.
 	return f, err
 }
 
-func checkQueue(ctx context.Context, from admin.Source, check admin.Check) (admin.Finding, error) {
-	q, err := get[admin.Queue](ctx, from, admin.Path("queues", check.Queue))
+func checkQueue(ctx context.Context, from adminapi.Source, check adminapi.Check) (adminapi.Finding, error) {
+	q, err := get[adminapi.Queue](ctx, from, adminapi.Path("queues", check.Queue))
 	age := time.Duration(q.Waiting) * time.Second
 	tooDeep := check.MaxDepth != nil && q.Depth > *check.MaxDepth
 	tooOld := check.MaxAge > 0 && age > check.MaxAge

@@ -6,19 +6,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // reporter is a Source that answers with a cluster's reports.
 type reporter struct {
-	admin.Source
+	adminapi.Source
 	reports *reports
 }
 
 func (r reporter) Call(_ context.Context, _, path string, _, answer any) error {
 	var body any = r.reports.Cluster
-	if strings.Contains(path, admin.ResourcesList) {
-		body = map[string]any{admin.ResourcesList: r.reports.nodes}
+	if strings.Contains(path, adminapi.ResourcesList) {
+		body = map[string]any{adminapi.ResourcesList: r.reports.nodes}
 	}
 	text, err := json.Marshal(body)
 	if err != nil {
@@ -33,26 +33,26 @@ func TestDrainsFailACheckIfItsStepWouldLeaveNoNodeForClients(t *testing.T) {
 		members             string // v for a voter and s for a standby; a capital is drained
 		check, status, text string
 	}{
-		{"v", "cluster", admin.CheckOK, "1 of 1"},
-		{"V", "cluster", admin.CheckCritical, "no node takes clients"},
-		{"vVv", "cluster", admin.CheckOK, "node 2 is drained"},
-		{"VVvs", "cluster", admin.CheckCritical, "only node 3 takes clients"},
-		{"VVV", "cluster", admin.CheckCritical, "no node takes clients"},
-		{"VVVvv", "cluster", admin.CheckOK, "node 3 is drained"},
-		{"vS", "cluster", admin.CheckOK, "1 of 1"},
-		{"vS", "standby", admin.CheckCritical, "no standby would take clients"},
-		{"VSss", "standby", admin.CheckOK, "node 2 is drained"},
+		{"v", "cluster", adminapi.CheckOK, "1 of 1"},
+		{"V", "cluster", adminapi.CheckCritical, "no node takes clients"},
+		{"vVv", "cluster", adminapi.CheckOK, "node 2 is drained"},
+		{"VVvs", "cluster", adminapi.CheckCritical, "only node 3 takes clients"},
+		{"VVV", "cluster", adminapi.CheckCritical, "no node takes clients"},
+		{"VVVvv", "cluster", adminapi.CheckOK, "node 3 is drained"},
+		{"vS", "cluster", adminapi.CheckOK, "1 of 1"},
+		{"vS", "standby", adminapi.CheckCritical, "no standby would take clients"},
+		{"VSss", "standby", adminapi.CheckOK, "node 2 is drained"},
 	} {
-		r := &reports{Cluster: admin.Cluster{Level: goodReports().Level}}
+		r := &reports{Cluster: adminapi.Cluster{Level: goodReports().Level}}
 		for i, kind := range c.members {
-			m := admin.Member{Node: uint64(i + 1), Role: "voter", Up: true, Lag: &admin.Lag{}}
+			m := adminapi.Member{Node: uint64(i + 1), Role: "voter", Up: true, Lag: &adminapi.Lag{}}
 			if kind == 's' || kind == 'S' {
-				m.Role = admin.RoleStandby
+				m.Role = adminapi.RoleStandby
 			}
 			r.Members = append(r.Members, m)
-			r.nodes = append(r.nodes, admin.Resources{Node: m.Node, Drained: kind == 'V' || kind == 'S'})
+			r.nodes = append(r.nodes, adminapi.Resources{Node: m.Node, Drained: kind == 'V' || kind == 'S'})
 		}
-		f := Service{}.Check(t.Context(), reporter{reports: r}, admin.Check{Name: c.check})
+		f := Service{}.Check(t.Context(), reporter{reports: r}, adminapi.Check{Name: c.check})
 		if f.Status != c.status || !strings.Contains(f.Text, c.text) {
 			t.Errorf("check %s of %s: %+v; want %s, %q", c.check, c.members, f, c.status, c.text)
 		}
@@ -65,18 +65,18 @@ func TestClusterCheckSeesTheLinksBetweenOtherMembers(t *testing.T) {
 		check, status, text string
 		plant               func(*reports)
 	}{
-		{"cluster", admin.CheckOK, "node 1 leads (node 1 is mq1)", func(*reports) {}},
-		{"cluster", admin.CheckCritical, "mq2 and mq3 cannot reach", func(r *reports) { r.nodes[1].Connected = []uint64{1} }},
-		{"cluster", admin.CheckCritical, "leads; mq3 is down", func(r *reports) { r.Members[2].Up = false }},
-		{"cluster", admin.CheckOK, "leads (", func(r *reports) { r.nodes[1].Connected = nil }},
-		{"cluster", admin.CheckOK, "not checked: an older release", func(r *reports) {
+		{"cluster", adminapi.CheckOK, "node 1 leads (node 1 is mq1)", func(*reports) {}},
+		{"cluster", adminapi.CheckCritical, "mq2 and mq3 cannot reach", func(r *reports) { r.nodes[1].Connected = []uint64{1} }},
+		{"cluster", adminapi.CheckCritical, "leads; mq3 is down", func(r *reports) { r.Members[2].Up = false }},
+		{"cluster", adminapi.CheckOK, "leads (", func(r *reports) { r.nodes[1].Connected = nil }},
+		{"cluster", adminapi.CheckOK, "not checked: an older release", func(r *reports) {
 			r.nodes[1].Connected = nil
 			r.nodes[2].Connected = nil
 		}},
-		{"standby", admin.CheckCritical, "mq2 and mq3 cannot reach", func(r *reports) {
+		{"standby", adminapi.CheckCritical, "mq2 and mq3 cannot reach", func(r *reports) {
 			for i := range r.Members[1:] {
-				r.Members[i+1].Role = admin.RoleStandby
-				r.Members[i+1].Lag = &admin.Lag{}
+				r.Members[i+1].Role = adminapi.RoleStandby
+				r.Members[i+1].Lag = &adminapi.Lag{}
 			}
 			r.nodes[1].Connected = []uint64{1}
 		}},
@@ -84,7 +84,7 @@ func TestClusterCheckSeesTheLinksBetweenOtherMembers(t *testing.T) {
 		r := goodReports()
 		r.Leader = 1
 		c.plant(r)
-		f := Service{}.Check(t.Context(), reporter{reports: r}, admin.Check{Name: c.check})
+		f := Service{}.Check(t.Context(), reporter{reports: r}, adminapi.Check{Name: c.check})
 		if f.Status != c.status || !strings.Contains(f.Text, c.text) {
 			t.Errorf("%+v; want %s, %q", f, c.status, c.text)
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message"
 )
@@ -29,9 +29,9 @@ var typeNames = map[string]string{
 }
 
 // Describe implements [admin.Codec].
-func (Service) Describe(queue string, m *admin.Message) admin.MessageDetail {
+func (Service) Describe(queue string, m *adminapi.Message) adminapi.MessageDetail {
 	decoded := Parse(m)
-	d := admin.MessageDetail{Headers: shortValues(headersOf(decoded)), Annotations: shortValues(decoded.Annotations)}
+	d := adminapi.MessageDetail{Headers: shortValues(headersOf(decoded)), Annotations: shortValues(decoded.Annotations)}
 	d.BodyType, d.Body = bodyOf(decoded)
 	d.Message = summarize(queue, m, decoded, string(d.Body[:min(len(d.Body), 256)]))
 	d.Message.Properties = shortValues(decoded.Properties)
@@ -46,7 +46,7 @@ func (Service) Describe(queue string, m *admin.Message) admin.MessageDetail {
 }
 
 // Summarize implements [admin.Codec].
-func (Service) Summarize(queue string, m *admin.Message) admin.MessageSummary {
+func (Service) Summarize(queue string, m *adminapi.Message) adminapi.MessageSummary {
 	return Summarize(queue, m)
 }
 
@@ -151,7 +151,7 @@ func PropertyValue(text string) any {
 const MaxPriority = 9
 
 // Compose implements [admin.Codec].
-func (Service) Compose(t *admin.TextMessage) (encoded []byte, err error) {
+func (Service) Compose(t *adminapi.TextMessage) (encoded []byte, err error) {
 	m := oncemq.NewText(t.Body)
 	m.ID = cmp.Or(t.ID, "ID:"+rand.Text())
 	m.DuplicateID = t.DuplicateID

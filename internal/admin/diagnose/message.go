@@ -9,14 +9,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
 // Parse decodes a stored message. It returns an empty one if the Go client cannot represent it.
-func Parse(m *admin.Message) *oncemq.Message {
+func Parse(m *adminapi.Message) *oncemq.Message {
 	decoded, _ := oncemq.ParseMessage(m.Encoded)
 	return cmp.Or(decoded, new(oncemq.Message))
 }
@@ -33,13 +33,13 @@ func BodyText(m *oncemq.Message) string {
 }
 
 // Summarize returns the summary of a message in the given queue.
-func Summarize(queue string, m *admin.Message) admin.MessageSummary {
+func Summarize(queue string, m *adminapi.Message) adminapi.MessageSummary {
 	decoded := Parse(m)
 	return summarize(queue, m, decoded, BodyText(decoded))
 }
 
-func summarize(queue string, m *admin.Message, decoded *oncemq.Message, body string) admin.MessageSummary {
-	s := admin.MessageSummary{
+func summarize(queue string, m *adminapi.Message, decoded *oncemq.Message, body string) adminapi.MessageSummary {
+	s := adminapi.MessageSummary{
 		Queue: queue, Position: strconv.FormatUint(m.Position, 10), Count: m.Count, Held: m.Held, Delayed: m.Delayed,
 		Bytes: len(m.Encoded), Body: body, Properties: map[string]string{}, Deaths: Deaths(m), Arrived: m.Arrived,
 	}
@@ -64,7 +64,7 @@ func summarize(queue string, m *admin.Message, decoded *oncemq.Message, body str
 }
 
 // summarizeRecord makes a summary say how a message in a history has left its address.
-func summarizeRecord(s *admin.MessageSummary, address string, overlay []byte) {
+func summarizeRecord(s *adminapi.MessageSummary, address string, overlay []byte) {
 	r, _ := forward.RecordOf(overlay)
 	s.From, s.Reason = address, r.Reason.String()
 	s.Selector = r.Selector()
@@ -96,14 +96,14 @@ func idText(id any) string {
 }
 
 // Deaths returns the deaths that the broker has recorded for a message, the oldest first.
-func Deaths(m *admin.Message) (all []admin.Death) {
+func Deaths(m *adminapi.Message) (all []adminapi.Death) {
 	v, _, _ := message.DecodeValue(m.Overlay, message.Limits{})
 	for _, item := range field[message.List](v, forward.DeathAnnotation) {
 		subscription := ""
 		if id := field[uint64](item, "subscription"); id != 0 {
 			subscription = strconv.FormatUint(id, 16)
 		}
-		all = append(all, admin.Death{
+		all = append(all, adminapi.Death{
 			Queue:        field[string](item, "queue"),
 			Reason:       string(field[message.Symbol](item, "reason")),
 			Description:  field[string](item, "description"),
@@ -123,7 +123,7 @@ func field[T any](of any, key string) T {
 
 // LastDeath returns the last of all that is not an operator's move, or the last move if there are only moves. A dead
 // letter that was moved aside thus still names the queue where it failed.
-func LastDeath(all []admin.Death) (last admin.Death) {
+func LastDeath(all []adminapi.Death) (last adminapi.Death) {
 	for _, d := range all {
 		if d.Reason != "moved" || last.Reason == "" || last.Reason == "moved" {
 			last = d

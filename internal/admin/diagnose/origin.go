@@ -3,7 +3,7 @@ package diagnose
 import (
 	"context"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
 
@@ -18,12 +18,12 @@ type Origins struct {
 type Origin struct{ Address, Subscription string }
 
 // ReadOrigins lists the possible origins of the messages in a dead-letter queue.
-func ReadOrigins(ctx context.Context, from admin.Source, deadLetterQueue string) (*Origins, error) {
-	queues, err := list[admin.Queue](ctx, from, "queues")
+func ReadOrigins(ctx context.Context, from adminapi.Source, deadLetterQueue string) (*Origins, error) {
+	queues, err := list[adminapi.Queue](ctx, from, "queues")
 	if err != nil {
 		return nil, err
 	}
-	subscriptions, err := list[admin.Subscription](ctx, from, "subscriptions")
+	subscriptions, err := list[adminapi.Subscription](ctx, from, "subscriptions")
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func ReadOrigins(ctx context.Context, from admin.Source, deadLetterQueue string)
 		queues: map[string]bool{}, topics: map[string]bool{}, byID: map[string]Origin{}, byName: map[string]Origin{},
 	}
 	for _, q := range queues {
-		o.topics[q.Name] = q.Kind == admin.KindTopic
+		o.topics[q.Name] = q.Kind == adminapi.KindTopic
 		o.queues[q.Name] = !o.topics[q.Name] && q.Name != deadLetterQueue
 	}
 	for _, s := range subscriptions {
@@ -46,7 +46,7 @@ func ReadOrigins(ctx context.Context, from admin.Source, deadLetterQueue string)
 }
 
 // Of returns where a message died, or the zero Origin if that place was deleted or cannot be identified.
-func (o *Origins) Of(d admin.Death) Origin {
+func (o *Origins) Of(d adminapi.Death) Origin {
 	switch {
 	case d.Subscription != "":
 		return o.byID[d.Subscription]

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // sites has the IDs of members by the name of their site. A site's members must reach each other to elect a leader.
@@ -15,11 +15,11 @@ type sites map[string][]uint64
 
 // membersUp returns those of either the standbys or the other members that the log calls up, and a note that names the
 // rest. The members that are no standbys count as one site, because a switchover has voters in two.
-func membersUp(cluster *admin.Cluster, standbys bool) (up sites, down string) {
+func membersUp(cluster *adminapi.Cluster, standbys bool) (up sites, down string) {
 	up = sites{}
 	for i := range cluster.Members {
 		switch m := &cluster.Members[i]; {
-		case (m.Role == admin.RoleStandby) != standbys:
+		case (m.Role == adminapi.RoleStandby) != standbys:
 		case !m.Up:
 			down += "; " + cluster.Names().Of(m.Node) + " is down"
 		case standbys:
@@ -32,8 +32,8 @@ func membersUp(cluster *admin.Cluster, standbys bool) (up sites, down string) {
 }
 
 // checkLinks returns a sentence for each broken link within a site, and a description of those that it cannot check.
-func checkLinks(cluster *admin.Cluster, answers []admin.Resources, up sites) (faults, unchecked []string) {
-	links := admin.PeerLinksOf(answers)
+func checkLinks(cluster *adminapi.Cluster, answers []adminapi.Resources, up sites) (faults, unchecked []string) {
+	links := adminapi.PeerLinksOf(answers)
 	names := cluster.Names()
 	for _, site := range slices.Sorted(maps.Keys(up)) {
 		faults = append(faults, links.Faults(up[site], names)...)
@@ -45,7 +45,7 @@ func checkLinks(cluster *admin.Cluster, answers []admin.Resources, up sites) (fa
 }
 
 // linksNote is checkLinks for the end of a check's result line.
-func linksNote(cluster *admin.Cluster, answers []admin.Resources, up sites) (broken bool, note string) {
+func linksNote(cluster *adminapi.Cluster, answers []adminapi.Resources, up sites) (broken bool, note string) {
 	faults, unchecked := checkLinks(cluster, answers, up)
 	for _, fault := range faults {
 		note += "; " + fault
@@ -57,11 +57,11 @@ func linksNote(cluster *admin.Cluster, answers []admin.Resources, up sites) (bro
 }
 
 // withMissingPeers adds the members that the node cannot reach to the error of a request that needed a majority.
-func withMissingPeers(ctx context.Context, from admin.Source, err error) error {
-	if admin.StatusOf(err) != http.StatusServiceUnavailable {
+func withMissingPeers(ctx context.Context, from adminapi.Source, err error) error {
+	if adminapi.StatusOf(err) != http.StatusServiceUnavailable {
 		return err
 	}
-	st, _ := get[admin.Status](ctx, from, admin.Path("status")) // err says enough without it
+	st, _ := get[adminapi.Status](ctx, from, adminapi.Path("status")) // err says enough without it
 	if missing := st.Missing(); missing != "" {
 		return fmt.Errorf("%w; %s", err, missing)
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -30,8 +30,8 @@ type Production struct {
 // survey is what the cluster and its nodes have reported.
 type survey struct {
 	Production
-	cluster admin.Cluster
-	answers []admin.Resources
+	cluster adminapi.Cluster
+	answers []adminapi.Resources
 	nodes   []surveyedNode
 	silent  []string // the names of the members that have reported no setup
 	// unchecked has what each part that has run could not learn, by the part's name.
@@ -39,9 +39,9 @@ type survey struct {
 }
 
 type surveyedNode struct {
-	admin.Member
-	*admin.Setup
-	*admin.Inspection
+	adminapi.Member
+	*adminapi.Setup
+	*adminapi.Inspection
 	memory uint64
 }
 
@@ -78,13 +78,13 @@ func ProductionParts() (names []string) {
 }
 
 // Check asks every member, including standbys. A part that lacks a member's answer is never OK.
-func (p Production) Check(ctx context.Context, from admin.Source) admin.Finding {
-	cluster, err := get[admin.Cluster](ctx, from, admin.Path("cluster"))
+func (p Production) Check(ctx context.Context, from adminapi.Source) adminapi.Finding {
+	cluster, err := get[adminapi.Cluster](ctx, from, adminapi.Path("cluster"))
 	if err != nil {
 		return Failed("production", withMissingPeers(ctx, from, err))
 	}
-	type page struct{ Resources []admin.Resources }
-	answers, err := get[page](ctx, from, admin.Path("cluster", admin.ResourcesList)+"?inspect=true")
+	type page struct{ Resources []adminapi.Resources }
+	answers, err := get[page](ctx, from, adminapi.Path("cluster", adminapi.ResourcesList)+"?inspect=true")
 	if err != nil {
 		return Failed("production", err)
 	}
@@ -93,12 +93,12 @@ func (p Production) Check(ctx context.Context, from admin.Source) admin.Finding 
 	return f
 }
 
-func (p Production) survey(cluster admin.Cluster, answers []admin.Resources) *survey {
+func (p Production) survey(cluster adminapi.Cluster, answers []adminapi.Resources) *survey {
 	s := &survey{Production: p, cluster: cluster, answers: answers, unchecked: map[string][]string{}}
 	for i := range cluster.Members {
 		m := &cluster.Members[i]
 		m.Name = cmp.Or(m.Name, fmt.Sprint("node ", m.Node))
-		at := slices.IndexFunc(answers, func(r admin.Resources) bool { return r.Node == m.Node })
+		at := slices.IndexFunc(answers, func(r adminapi.Resources) bool { return r.Node == m.Node })
 		m.Up = m.Up && at >= 0 && !answers[at].Behind
 		if at >= 0 && answers[at].Setup != nil && answers[at].Inspection != nil {
 			s.nodes = append(s.nodes, surveyedNode{*m, answers[at].Setup, answers[at].Inspection, answers[at].MemoryLimit})
@@ -109,13 +109,13 @@ func (p Production) survey(cluster admin.Cluster, answers []admin.Resources) *su
 	return s
 }
 
-func (s *survey) judge() admin.Finding {
-	all := admin.Finding{Check: "production", Status: admin.CheckOK}
+func (s *survey) judge() adminapi.Finding {
+	all := adminapi.Finding{Check: "production", Status: adminapi.CheckOK}
 	byStatus := map[string][]string{}
 	var unchecked []string
 	show := func(name, status string, texts ...string) {
 		for _, text := range texts {
-			all.Parts = append(all.Parts, admin.FindingPart{Check: name, Status: status, Text: text})
+			all.Parts = append(all.Parts, adminapi.FindingPart{Check: name, Status: status, Text: text})
 		}
 	}
 	add := func(name, status string, texts ...string) {
@@ -126,20 +126,20 @@ func (s *survey) judge() admin.Finding {
 		switch faults, otherwise := part.run(s); {
 		case slices.Contains(s.Skip, part.name):
 		case len(faults) > 0:
-			add(part.name, admin.CheckCritical, faults...)
+			add(part.name, adminapi.CheckCritical, faults...)
 		case part.asksNodes && len(s.silent) > 0:
-			add(part.name, admin.CheckUnknown, "no report from "+strings.Join(s.silent, ", ")+": start or upgrade it")
+			add(part.name, adminapi.CheckUnknown, "no report from "+strings.Join(s.silent, ", ")+": start or upgrade it")
 		case len(s.unchecked[part.name]) > 0:
 			// This leaves the exit status alone, because scripts run the check between the steps of an upgrade.
 			unchecked = append(unchecked, part.name)
-			show(part.name, admin.CheckUnknown, s.unchecked[part.name]...)
+			show(part.name, adminapi.CheckUnknown, s.unchecked[part.name]...)
 		default:
-			add(part.name, admin.CheckOK, otherwise)
+			add(part.name, adminapi.CheckOK, otherwise)
 		}
 	}
-	all.Text = fmt.Sprintf("%d of %d parts pass", len(byStatus[admin.CheckOK]), len(productionParts))
+	all.Text = fmt.Sprintf("%d of %d parts pass", len(byStatus[adminapi.CheckOK]), len(productionParts))
 	all.Values = values{}
-	for _, status := range []string{admin.CheckUnknown, admin.CheckCritical} {
+	for _, status := range []string{adminapi.CheckUnknown, adminapi.CheckCritical} {
 		names, word := byStatus[status], strings.ToLower(status)
 		all.Values[word] = float64(len(names))
 		if len(names) > 0 {
@@ -220,7 +220,7 @@ func (s *survey) certificates() (faults []string, otherwise string) {
 			{"clients", "set listen-tls, tls-cert and tls-key"},
 			{"nodes", `create the cluster with the setting members, or with "oncemq cluster init"`},
 		} {
-			at := slices.IndexFunc(n.Certificates, func(c admin.Certificate) bool { return c.For == use.name })
+			at := slices.IndexFunc(n.Certificates, func(c adminapi.Certificate) bool { return c.For == use.name })
 			if at < 0 {
 				faults = append(faults, fmt.Sprintf("%s has no certificate for %s: %s", n.Name, use.name, use.advice))
 			} else if end := n.Certificates[at].Expires; s.soon(end) {

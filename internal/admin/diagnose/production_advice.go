@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -16,12 +16,12 @@ import (
 const maxExamined = 100
 
 // productionAdvice has a sentence for each choice that may be deliberate, and so fails no check.
-func productionAdvice(ctx context.Context, from admin.Source, cluster *admin.Cluster) []string {
+func productionAdvice(ctx context.Context, from adminapi.Source, cluster *adminapi.Cluster) []string {
 	advice, err := queueAdvice(ctx, from)
 	if err != nil {
 		advice = append(advice, "the queues' policies were not read: "+err.Error())
 	}
-	users, _, err := admin.List[admin.User](ctx, from, admin.Path("users"), "users", nil)
+	users, _, err := adminapi.List[adminapi.User](ctx, from, adminapi.Path("users"), "users", nil)
 	if err != nil {
 		advice = append(advice, "the users were not read: "+err.Error())
 	}
@@ -44,9 +44,9 @@ func productionAdvice(ctx context.Context, from admin.Source, cluster *admin.Clu
 
 // queueAdvice examines the busiest queues that the caller may view. It leaves out those for dead letters, where a limit
 // could drop some.
-func queueAdvice(ctx context.Context, from admin.Source) (advice []string, _ error) {
-	queues, total, err := admin.List[admin.Queue](ctx, from, admin.Path("queues"), "queues", url.Values{
-		"where": {"temporary=false", "kind=" + admin.KindQueue}, "sort": {"-stored"}, "limit": {fmt.Sprint(maxExamined)},
+func queueAdvice(ctx context.Context, from adminapi.Source) (advice []string, _ error) {
+	queues, total, err := adminapi.List[adminapi.Queue](ctx, from, adminapi.Path("queues"), "queues", url.Values{
+		"where": {"temporary=false", "kind=" + adminapi.KindQueue}, "sort": {"-stored"}, "limit": {fmt.Sprint(maxExamined)},
 	})
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func queueAdvice(ctx context.Context, from admin.Source) (advice []string, _ err
 	var unlimited, hasty []string
 	targets, level := map[any]bool{}, LevelOf(ctx, from)
 	for _, q := range queues {
-		origins, _, err := admin.List[admin.Origin](ctx, from, admin.Path("addresses", q.Name, "policy"), "settings", nil)
+		origins, _, err := adminapi.List[adminapi.Origin](ctx, from, adminapi.Path("addresses", q.Name, "policy"), "settings", nil)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +85,7 @@ func queueAdvice(ctx context.Context, from admin.Source) (advice []string, _ err
 	return advice, nil
 }
 
-func isLimit(o admin.Origin) bool {
+func isLimit(o adminapi.Origin) bool {
 	return (o.Setting == "max-messages" || o.Setting == "max-bytes") && fmt.Sprint(o.Value) != "0"
 }
 

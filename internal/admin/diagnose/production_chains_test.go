@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // signer is a certificate with its key.
@@ -82,7 +82,7 @@ func TestProductionCheckAsksWhetherOneClientReachesEveryNode(t *testing.T) {
 		c.p.Skip = []string{"backup", "disks"}
 		f := c.p.survey(r.Cluster, r.nodes).judge()
 		found := strings.Contains(fmt.Sprint(f.Parts), "{certificates "+c.want)
-		if !found || (f.Status == admin.CheckCritical) != (c.want == refused) {
+		if !found || (f.Status == adminapi.CheckCritical) != (c.want == refused) {
 			t.Errorf("%s: %+v", name, f)
 		}
 	}

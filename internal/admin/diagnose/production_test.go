@@ -7,39 +7,39 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // reports holds the answers of a cluster. The embedded Setup and Inspection are those of its last node.
 type reports struct {
-	admin.Cluster
-	*admin.Setup
-	*admin.Inspection
-	nodes []admin.Resources
+	adminapi.Cluster
+	*adminapi.Setup
+	*adminapi.Inspection
+	nodes []adminapi.Resources
 }
 
 func goodReports() *reports {
-	r := &reports{Cluster: admin.Cluster{Level: command.Level, BackupAge: new(60.0)}}
+	r := &reports{Cluster: adminapi.Cluster{Level: command.Level, BackupAge: new(60.0)}}
 	end := time.Now().AddDate(1, 0, 0)
 	chain := selfSigned()
 	for id := uint64(1); id <= 3; id++ {
 		name := fmt.Sprint("mq", id)
 		r.Members = append(r.Members,
-			admin.Member{Node: id, Name: name, Role: "voter", Up: true, Peer: name + ":5673", AMQPS: name + ":5671"})
-		r.Setup = &admin.Setup{
+			adminapi.Member{Node: id, Name: name, Role: "voter", Up: true, Peer: name + ":5673", AMQPS: name + ":5671"})
+		r.Setup = &adminapi.Setup{
 			MachineMemory: 2 << 30, SyncSeconds: 0.002,
-			Certificates: []admin.Certificate{{For: "nodes", Expires: end}, {For: "clients", Expires: end}},
+			Certificates: []adminapi.Certificate{{For: "nodes", Expires: end}, {For: "clients", Expires: end}},
 		}
-		r.Inspection = &admin.Inspection{CAs: []admin.TrustedCA{{For: "ldap-ca", Expires: end}}, Chain: chain}
-		r.nodes = append(r.nodes, admin.Resources{
+		r.Inspection = &adminapi.Inspection{CAs: []adminapi.TrustedCA{{For: "ldap-ca", Expires: end}}, Chain: chain}
+		r.nodes = append(r.nodes, adminapi.Resources{
 			Node: id, MemoryLimit: 1536 << 20, Setup: r.Setup, Inspection: r.Inspection, Connected: []uint64{1, 2, 3},
 		})
 	}
 	return r
 }
 
-func (r *reports) check(skip ...string) admin.Finding {
+func (r *reports) check(skip ...string) adminapi.Finding {
 	p := Production{MaxBackupAge: time.Hour, MaxSync: 50 * time.Millisecond, CertDays: 14, Skip: skip}
 	return p.survey(r.Cluster, r.nodes).judge()
 }
@@ -50,7 +50,7 @@ func TestProductionCheckFindsEachMistakeAlone(t *testing.T) {
 		plant        func(*reports)
 	}{
 		{"voters", "add nodes", func(r *reports) { r.Members = r.Members[:1] }},
-		{"voters", "add nodes", func(r *reports) { r.Members[2].Role = admin.RoleStandby }},
+		{"voters", "add nodes", func(r *reports) { r.Members[2].Role = adminapi.RoleStandby }},
 		{"voters", "mq3 is down or behind", func(r *reports) { r.nodes[2].Behind = true }},
 		{"voters", "mq2 and mq3 cannot reach", func(r *reports) { r.nodes[2].Connected = []uint64{1} }},
 		{"certificates", "cannot connect to mq3", func(r *reports) { r.Chain = selfSigned() }},
@@ -78,11 +78,11 @@ func TestProductionCheckFindsEachMistakeAlone(t *testing.T) {
 		r := goodReports()
 		c.plant(r)
 		f := r.check()
-		bad := slices.DeleteFunc(f.Parts, func(p admin.FindingPart) bool { return p.Status == admin.CheckOK })
-		if f.Status != admin.CheckCritical || len(bad) != 1 || !strings.Contains(bad[0].Text, c.advice) {
+		bad := slices.DeleteFunc(f.Parts, func(p adminapi.FindingPart) bool { return p.Status == adminapi.CheckOK })
+		if f.Status != adminapi.CheckCritical || len(bad) != 1 || !strings.Contains(bad[0].Text, c.advice) {
 			t.Errorf("want %q, got %s: %v", c.advice, f.Status, bad)
 		}
-		if f := r.check(c.part); f.Status != admin.CheckOK {
+		if f := r.check(c.part); f.Status != adminapi.CheckOK {
 			t.Errorf("without the part %s: %v", c.part, f)
 		}
 	}
@@ -91,7 +91,7 @@ func TestProductionCheckFindsEachMistakeAlone(t *testing.T) {
 func TestProductionCheckDoesNotPassANodeThatReportsNothing(t *testing.T) {
 	r := goodReports()
 	r.nodes[1].Inspection = nil // as from an older release
-	if f := r.check(); f.Status != admin.CheckUnknown {
+	if f := r.check(); f.Status != adminapi.CheckUnknown {
 		t.Errorf("%v", f)
 	}
 }
@@ -101,12 +101,12 @@ func TestProductionCheckSaysWhatItCannotKnowWithoutFailing(t *testing.T) {
 		"not checked: restart": func(r *reports) { r.Pending = []string{"ldap-url"} },
 		"correct this first":   func(r *reports) { r.Forming = "mq3 has another cluster secret" },
 		"still needs the CA CN=old for ldap-ca": func(r *reports) {
-			r.CAs = append(r.CAs, admin.TrustedCA{For: "ldap-ca", Subject: "CN=old", Expires: time.Now(), MaybeUnused: true})
+			r.CAs = append(r.CAs, adminapi.TrustedCA{For: "ldap-ca", Subject: "CN=old", Expires: time.Now(), MaybeUnused: true})
 		},
 	} {
 		r := goodReports()
 		plant(r)
-		if f := r.check("voters"); f.Status != admin.CheckOK || !strings.Contains(fmt.Sprint(f.Text, f.Parts), want) {
+		if f := r.check("voters"); f.Status != adminapi.CheckOK || !strings.Contains(fmt.Sprint(f.Text, f.Parts), want) {
 			t.Errorf("want %q, got %v", want, f)
 		}
 	}

@@ -8,28 +8,28 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/attention"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
 // LevelOf returns the cluster's feature level, or 0 if the caller may not view it.
-func LevelOf(ctx context.Context, from admin.Source) uint32 {
-	cluster, _ := get[admin.Cluster](ctx, from, admin.Path("cluster"))
+func LevelOf(ctx context.Context, from adminapi.Source) uint32 {
+	cluster, _ := get[adminapi.Cluster](ctx, from, adminapi.Path("cluster"))
 	return cluster.Level
 }
 
 // haltedSteps returns the steps that free the first group or exclusive queue that waits for a failing message, if there
 // is one.
-func haltedSteps(ctx context.Context, from admin.Source, q *admin.Queue, retries []admin.WaitingRetry) []string {
-	at := slices.IndexFunc(retries, func(r admin.WaitingRetry) bool { return r.HoldsGroup || r.HoldsAll })
+func haltedSteps(ctx context.Context, from adminapi.Source, q *adminapi.Queue, retries []adminapi.WaitingRetry) []string {
+	at := slices.IndexFunc(retries, func(r adminapi.WaitingRetry) bool { return r.HoldsGroup || r.HoldsAll })
 	if at < 0 {
 		return nil
 	}
 	r := retries[at]
 	giveUp := attention.Command(q.Kind+" retry --dead-letter --id "+r.ID, q.Name)
-	if r.State == admin.RetryOnHold {
+	if r.State == adminapi.RetryOnHold {
 		return []string{
 			fmt.Sprintf("group %.200q waits for message %s; to correct its body and retry it: %s", r.Group, r.ID,
 				attention.Command(q.Kind+" retry --body FILE --id "+r.ID, q.Name)),
@@ -37,7 +37,7 @@ func haltedSteps(ctx context.Context, from admin.Source, q *admin.Queue, retries
 		}
 	}
 	var when string
-	if r.State != admin.RetryDelayed && r.State != "" {
+	if r.State != adminapi.RetryDelayed && r.State != "" {
 		when = attention.AfterUpgrade(LevelOf(ctx, from), command.GiveUpAnyWaiting)
 	}
 	if !r.HoldsGroup {
@@ -46,7 +46,7 @@ func haltedSteps(ctx context.Context, from admin.Source, q *admin.Queue, retries
 	steps := []string{
 		fmt.Sprintf("group %.200q waits for message %s; to give up on that message%s: %s", r.Group, r.ID, when, giveUp),
 	}
-	if q.Kind != admin.KindQueue {
+	if q.Kind != adminapi.KindQueue {
 		return steps // only a queue's messages can be moved
 	}
 	aside := q.Name + ".aside"
@@ -62,8 +62,8 @@ func haltedSteps(ctx context.Context, from admin.Source, q *admin.Queue, retries
 
 // ScheduleAt returns the retry schedule that follows from the settings of an address. level is a result of LevelOf,
 // and counts as the highest if it is unknown.
-func ScheduleAt(level uint32, origins []admin.Origin) (state.RetrySchedule, error) {
-	settings := admin.Settings{}
+func ScheduleAt(level uint32, origins []adminapi.Origin) (state.RetrySchedule, error) {
+	settings := adminapi.Settings{}
 	for _, o := range origins {
 		for _, s := range append([]command.Setting{command.RetryFor}, command.RetrySettings...) {
 			if o.Setting == s.Info().Name {
@@ -71,16 +71,18 @@ func ScheduleAt(level uint32, origins []admin.Origin) (state.RetrySchedule, erro
 			}
 		}
 	}
-	values, err := admin.ParseSettings(settings)
+	values, err := adminapi.ParseSettings(settings)
 	return state.ScheduleOf(cmp.Or(level, command.Level), values), err
 }
 
 // DescribeSchedule returns a sentence about the attempts that a failing message gets. origins are the settings of its
 // address.
-func DescribeSchedule(s state.RetrySchedule, origins []admin.Origin) string {
+func DescribeSchedule(s state.RetrySchedule, origins []adminapi.Origin) string {
 	const shown = 8
 	end := "a dead letter"
-	holds := func(o admin.Origin) bool { return o.Setting == command.OnDeadLetter.Info().Name && o.Value == "hold" }
+	holds := func(o adminapi.Origin) bool {
+		return o.Setting == command.OnDeadLetter.Info().Name && o.Value == "hold"
+	}
 	if slices.ContainsFunc(origins, holds) {
 		end = "on hold (without a group, a dead letter)"
 	}
@@ -117,7 +119,7 @@ func DescribeSchedule(s state.RetrySchedule, origins []admin.Origin) string {
 const maxAdvised = 5
 
 // retryAdvice names retry-for for the sources of dead letters that use up all attempts within a minute.
-func retryAdvice(ctx context.Context, from admin.Source, groups []admin.DeadLetterGroup) (advice []string) {
+func retryAdvice(ctx context.Context, from adminapi.Source, groups []adminapi.DeadLetterGroup) (advice []string) {
 	seen := map[string]bool{}
 	for _, g := range groups {
 		address, _, _ := strings.Cut(g.Queue, "::")
@@ -125,7 +127,7 @@ func retryAdvice(ctx context.Context, from admin.Source, groups []admin.DeadLett
 			continue
 		}
 		seen[address] = true
-		origins, _, err := admin.List[admin.Origin](ctx, from, admin.Path("addresses", address, "policy"), "settings", nil)
+		origins, _, err := adminapi.List[adminapi.Origin](ctx, from, adminapi.Path("addresses", address, "policy"), "settings", nil)
 		if err != nil {
 			continue // the caller may lack the permission
 		}
@@ -140,9 +142,11 @@ func retryAdvice(ctx context.Context, from admin.Source, groups []admin.DeadLett
 
 // longerRetries returns the command that retries an address's messages for an hour. A max-failures in the address's own
 // policy would override retry-for, so that is raised instead.
-func longerRetries(address string, origins []admin.Origin) string {
+func longerRetries(address string, origins []adminapi.Origin) string {
 	settings := []string{"retry-for=1h"}
-	isOwnLimit := func(o admin.Origin) bool { return o.Setting == command.MaxFailures.Info().Name && o.Pattern == address }
+	isOwnLimit := func(o adminapi.Origin) bool {
+		return o.Setting == command.MaxFailures.Info().Name && o.Pattern == address
+	}
 	if slices.ContainsFunc(origins, isOwnLimit) {
 		settings = append(settings, "max-failures=66")
 	}

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // routeReasons describes the routes from and to an address, and the addresses after it that stop or drop its messages.
 // The notes are those reasons that keep no message in the address.
-func routeReasons(ctx context.Context, from admin.Source, name string) (reasons, notes []string, err error) {
+func routeReasons(ctx context.Context, from adminapi.Source, name string) (reasons, notes []string, err error) {
 	routes, err := routesAround(ctx, from, name)
 	if err != nil {
 		return nil, nil, err
@@ -24,21 +24,21 @@ func routeReasons(ctx context.Context, from admin.Source, name string) (reasons,
 		}
 		text := describeRoute(&r)
 		reasons = append(reasons, text)
-		if r.From != name || r.Copy || r.State == admin.RouteActive {
+		if r.From != name || r.Copy || r.State == adminapi.RouteActive {
 			notes = append(notes, text)
 		}
 	}
 	for _, target := range routedFrom(routes, name) {
-		q, err := get[admin.Queue](ctx, from, admin.Path("queues", target))
-		passesOn := slices.ContainsFunc(routes, func(r admin.Route) bool { return r.From == target })
+		q, err := get[adminapi.Queue](ctx, from, adminapi.Path("queues", target))
+		passesOn := slices.ContainsFunc(routes, func(r adminapi.Route) bool { return r.From == target })
 		switch {
-		case admin.StatusOf(err) == http.StatusForbidden:
+		case adminapi.StatusOf(err) == http.StatusForbidden:
 		case err != nil:
 			return nil, nil, err
 		case q.Full:
 			reasons = append(reasons, fmt.Sprintf("its routes lead to %q, which is full, so sends are refused or held back",
 				target))
-		case q.Kind == admin.KindTopic && q.Subscriptions == 0 && !passesOn:
+		case q.Kind == adminapi.KindTopic && q.Subscriptions == 0 && !passesOn:
 			reasons = append(reasons, fmt.Sprintf("its routes lead to %q, which has no direct subscriptions", target))
 		}
 	}
@@ -46,9 +46,9 @@ func routeReasons(ctx context.Context, from admin.Source, name string) (reasons,
 }
 
 // routesAround returns the routes to an address, and those from all addresses that it leads to, sorted by name.
-func routesAround(ctx context.Context, from admin.Source, name string) ([]admin.Route, error) {
-	list := func(where string) ([]admin.Route, error) {
-		routes, _, err := admin.List[admin.Route](ctx, from, admin.Path("routes"), "routes", url.Values{"where": {where}})
+func routesAround(ctx context.Context, from adminapi.Source, name string) ([]adminapi.Route, error) {
+	list := func(where string) ([]adminapi.Route, error) {
+		routes, _, err := adminapi.List[adminapi.Route](ctx, from, adminapi.Path("routes"), "routes", url.Values{"where": {where}})
 		return routes, err
 	}
 	all, err := list("to=" + name)
@@ -68,14 +68,14 @@ func routesAround(ctx context.Context, from admin.Source, name string) ([]admin.
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b admin.Route) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b adminapi.Route) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
 }
 
 // suspensionNote names the suspended routes for the check of the cluster. That check tells whether a node may be
 // stopped, so neither they nor a failure to list them change its status.
-func suspensionNote(ctx context.Context, from admin.Source) string {
-	routes, err := list[admin.Route](ctx, from, "routes", "state="+admin.RouteSuspended)
+func suspensionNote(ctx context.Context, from adminapi.Source) string {
+	routes, err := list[adminapi.Route](ctx, from, "routes", "state="+adminapi.RouteSuspended)
 	if err != nil || len(routes) == 0 {
 		return ""
 	}
@@ -86,8 +86,8 @@ func suspensionNote(ctx context.Context, from admin.Source) string {
 	return "; suspended routes: " + firstFew(names)
 }
 
-func describeRoute(r *admin.Route) string {
-	if r.State == admin.RouteSuspended {
+func describeRoute(r *adminapi.Route) string {
+	if r.State == adminapi.RouteSuspended {
 		return fmt.Sprintf("route %s is suspended: its owner %s needs %s", r.Name, r.Owner, strings.Join(r.Lacks, ", "))
 	}
 	verb := "moves"
@@ -102,11 +102,11 @@ func describeRoute(r *admin.Route) string {
 }
 
 // routedFrom returns the addresses to which active routes lead from source, directly or not.
-func routedFrom(routes []admin.Route, source string) []string {
+func routedFrom(routes []adminapi.Route, source string) []string {
 	found := []string{source}
 	for i := 0; i < len(found); i++ {
 		for _, r := range routes {
-			if r.From == found[i] && r.State == admin.RouteActive && !slices.Contains(found, r.To) {
+			if r.From == found[i] && r.State == adminapi.RouteActive && !slices.Contains(found, r.To) {
 				found = append(found, r.To)
 			}
 		}

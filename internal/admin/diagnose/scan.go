@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // cursor is the place at which a scan continues.
@@ -24,7 +24,7 @@ func (c cursor) String() string { return fmt.Sprintf("%d.%d.%x", c.incarnation, 
 
 // scanner reads queues in batches until its time is up.
 type scanner struct {
-	from    admin.Source
+	from    adminapi.Source
 	resume  cursor
 	until   time.Time
 	started bool
@@ -32,7 +32,7 @@ type scanner struct {
 	end string
 }
 
-func newScanner(from admin.Source, scan admin.Scan) (*scanner, error) {
+func newScanner(from adminapi.Source, scan adminapi.Scan) (*scanner, error) {
 	s := &scanner{from: from, until: scan.Until}
 	if scan.After == "" {
 		return s, nil
@@ -45,7 +45,7 @@ func newScanner(from admin.Source, scan admin.Scan) (*scanner, error) {
 }
 
 func badCursor(text string) error {
-	return &admin.StatusError{
+	return &adminapi.StatusError{
 		Code: http.StatusBadRequest,
 		Text: fmt.Sprintf("after %.60q: want the next value of an earlier response to the same request", text),
 	}
@@ -56,7 +56,7 @@ var errEnough = errors.New("enough messages")
 
 // read calls each for the messages that b selects, until each returns false. If time runs out first, next is
 // the cursor at which to continue.
-func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Message) bool) (next string, err error) {
+func (s *scanner) read(ctx context.Context, b adminapi.Browse, each func(*adminapi.Message) bool) (next string, err error) {
 	if b.Queue == s.resume.queue {
 		b.Incarnation, b.After = s.resume.incarnation, s.resume.after
 	}
@@ -65,7 +65,7 @@ func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Mes
 			return cursor{b.Queue, b.Incarnation, b.After}.String(), nil
 		}
 		s.started = true
-		slice, err := s.from.Browse(ctx, b, func(m *admin.Message) error {
+		slice, err := s.from.Browse(ctx, b, func(m *adminapi.Message) error {
 			if !each(m) {
 				return errEnough
 			}
@@ -84,9 +84,9 @@ func (s *scanner) read(ctx context.Context, b admin.Browse, each func(*admin.Mes
 
 // DeadLetters implements [admin.Diagnoses].
 func (Service) DeadLetters(
-	ctx context.Context, from admin.Source, queue, selector string, limit uint64, scan admin.Scan,
-) (admin.DeadLetters, error) {
-	result := admin.DeadLetters{Groups: []admin.DeadLetterGroup{}}
+	ctx context.Context, from adminapi.Source, queue, selector string, limit uint64, scan adminapi.Scan,
+) (adminapi.DeadLetters, error) {
+	result := adminapi.DeadLetters{Groups: []adminapi.DeadLetterGroup{}}
 	s, err := newScanner(from, scan)
 	if err != nil {
 		return result, err
@@ -94,15 +94,15 @@ func (Service) DeadLetters(
 	if scan.After != "" && s.resume.queue != queue {
 		return result, badCursor(scan.After)
 	}
-	groups, counted := grouper{index: map[admin.Death]int{}, all: result.Groups}, uint64(0)
-	browse := admin.Browse{Queue: queue, Selector: selector, NoBodies: true}
-	result.Next, err = s.read(ctx, browse, func(m *admin.Message) bool {
+	groups, counted := grouper{index: map[adminapi.Death]int{}, all: result.Groups}, uint64(0)
+	browse := adminapi.Browse{Queue: queue, Selector: selector, NoBodies: true}
+	result.Next, err = s.read(ctx, browse, func(m *adminapi.Message) bool {
 		groups.add(LastDeath(Deaths(m)))
 		counted++
 		return counted != limit
 	})
 	result.Groups, result.End = groups.all, s.end
-	slices.SortStableFunc(result.Groups, func(a, b admin.DeadLetterGroup) int {
+	slices.SortStableFunc(result.Groups, func(a, b adminapi.DeadLetterGroup) int {
 		return cmp.Or(b.Messages-a.Messages, a.Time.Compare(b.Time))
 	})
 	result.Advice = retryAdvice(ctx, from, result.Groups)
@@ -110,14 +110,14 @@ func (Service) DeadLetters(
 }
 
 // Trace implements [admin.Diagnoses]. With an error, it also returns what it had found by then.
-func (Service) Trace(ctx context.Context, from admin.Source, id, in string, scan admin.Scan) (admin.Trace, error) {
-	result := admin.Trace{Messages: []admin.MessageSummary{}, NotSearched: []admin.SkippedQueue{}}
+func (Service) Trace(ctx context.Context, from adminapi.Source, id, in string, scan adminapi.Scan) (adminapi.Trace, error) {
+	result := adminapi.Trace{Messages: []adminapi.MessageSummary{}, NotSearched: []adminapi.SkippedQueue{}}
 	s, err := newScanner(from, scan)
 	if err != nil {
 		return result, err
 	}
 	query := url.Values{"where": {"depth>0", "name~" + in}, "sort": {"name"}}
-	queues, _, err := admin.List[admin.Queue](ctx, from, admin.Path("queues"), "queues", query)
+	queues, _, err := adminapi.List[adminapi.Queue](ctx, from, adminapi.Path("queues"), "queues", query)
 	if err != nil {
 		return result, err
 	}
@@ -126,13 +126,13 @@ func (Service) Trace(ctx context.Context, from admin.Source, id, in string, scan
 		if q.Name < s.resume.queue {
 			continue
 		}
-		result.Next, err = s.read(ctx, admin.Browse{Queue: q.Name, Selector: selector}, func(m *admin.Message) bool {
+		result.Next, err = s.read(ctx, adminapi.Browse{Queue: q.Name, Selector: selector}, func(m *adminapi.Message) bool {
 			result.Messages = append(result.Messages, Summarize(q.Name, m))
 			return true
 		})
-		switch status := admin.StatusOf(err); {
+		switch status := adminapi.StatusOf(err); {
 		case status == http.StatusForbidden:
-			result.NotSearched = append(result.NotSearched, admin.SkippedQueue{Queue: q.Name, Error: err.Error()})
+			result.NotSearched = append(result.NotSearched, adminapi.SkippedQueue{Queue: q.Name, Error: err.Error()})
 		case status == http.StatusNotFound: // a topic, or a queue that was deleted after the listing
 		case err != nil || result.Next != "":
 			return result, err

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -16,17 +16,17 @@ import (
 const maxNamed = 5
 
 // UserRemoval implements [admin.Diagnoses].
-func (Service) UserRemoval(ctx context.Context, from admin.Source, user string) (admin.UserRemoval, error) {
-	users, err := list[admin.User](ctx, from, "users")
+func (Service) UserRemoval(ctx context.Context, from adminapi.Source, user string) (adminapi.UserRemoval, error) {
+	users, err := list[adminapi.User](ctx, from, "users")
 	if err != nil {
-		return admin.UserRemoval{}, err
+		return adminapi.UserRemoval{}, err
 	}
-	at := slices.IndexFunc(users, func(u admin.User) bool { return u.Name == user })
+	at := slices.IndexFunc(users, func(u adminapi.User) bool { return u.Name == user })
 	if at < 0 {
-		return admin.UserRemoval{},
-			&admin.StatusError{Code: http.StatusNotFound, Text: fmt.Sprintf("there is no user %.300q", user)}
+		return adminapi.UserRemoval{},
+			&adminapi.StatusError{Code: http.StatusNotFound, Text: fmt.Sprintf("there is no user %.300q", user)}
 	}
-	roles, err1 := list[admin.Role](ctx, from, "roles")
+	roles, err1 := list[adminapi.Role](ctx, from, "roles")
 	owned, err2 := ReadBelongings(ctx, from, "user="+user)
 	r := owned.LeftBy(user)
 	if last, others := lastAdministrator(&users[at], users, roles); last {
@@ -38,13 +38,13 @@ func (Service) UserRemoval(ctx context.Context, from admin.Source, user string) 
 
 // lastAdministrator reports whether user is an administrator, and no other administrator has a password or an
 // API token. If so, it returns the others, which may have certificates or may be unable to log in at all.
-func lastAdministrator(user *admin.User, users []admin.User, roles []admin.Role) (last bool, others []string) {
-	allows := func(a admin.Access) bool {
+func lastAdministrator(user *adminapi.User, users []adminapi.User, roles []adminapi.Role) (last bool, others []string) {
+	allows := func(a adminapi.Access) bool {
 		parsed, _ := a.Parse() // the cluster has checked it
 		return (&command.Permit{Grants: parsed.Grants}).Allows(command.PermManage, command.ClusterAddress)
 	}
-	administers := func(u *admin.User) bool {
-		return allows(u.Access) || slices.ContainsFunc(roles, func(r admin.Role) bool {
+	administers := func(u *adminapi.User) bool {
+		return allows(u.Access) || slices.ContainsFunc(roles, func(r adminapi.Role) bool {
 			return slices.Contains(u.Roles, r.Name) && allows(r.Access)
 		})
 	}
@@ -67,10 +67,10 @@ func lastAdministratorWarning(user string, others []string) string {
 	if len(others) > 0 {
 		return fmt.Sprintf("User %s may be the last administrator who can log in: no other one "+
 			"(%s) has a password or an API token. Without it, managing the cluster needs a TLS certificate for one of "+
-			"those, or the %s in a node's data directory.", user, firstFew(others), admin.TokenFile)
+			"those, or the %s in a node's data directory.", user, firstFew(others), adminapi.TokenFile)
 	}
 	return fmt.Sprintf("User %s is the last administrator. Without it, "+
-		"only the %s in a node's data directory can manage the cluster.", user, admin.TokenFile)
+		"only the %s in a node's data directory can manage the cluster.", user, adminapi.TokenFile)
 }
 
 func firstFew(names []string) string {

@@ -5,33 +5,33 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // Why implements [admin.Diagnoses].
-func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e admin.Explanation, err error) {
-	q, err := get[admin.Queue](ctx, from, admin.Path("queues", name)+"?kind="+url.QueryEscape(kind))
-	if admin.StatusOf(err) == http.StatusNotFound {
+func (Service) Why(ctx context.Context, from adminapi.Source, kind, name string) (e adminapi.Explanation, err error) {
+	q, err := get[adminapi.Queue](ctx, from, adminapi.Path("queues", name)+"?kind="+url.QueryEscape(kind))
+	if adminapi.StatusOf(err) == http.StatusNotFound {
 		return whyMissing(ctx, from, name, err)
 	} else if err != nil {
 		return e, err
 	}
-	problems, err := get[admin.ProblemReasons](ctx, from, admin.Path("queues", name, "problems"))
+	problems, err := get[adminapi.ProblemReasons](ctx, from, adminapi.Path("queues", name, "problems"))
 	if err != nil {
 		return e, err
 	}
-	e = admin.Explanation{Name: q.Name, Depth: q.Depth, InFlight: q.InFlight, Consumers: q.Consumers}
+	e = adminapi.Explanation{Name: q.Name, Depth: q.Depth, InFlight: q.InFlight, Consumers: q.Consumers}
 	routes, notes, err := routeReasons(ctx, from, q.Name)
 	if err != nil {
 		return e, err
 	}
-	retries, err := get[admin.WaitingRetries](ctx, from, admin.Path("queues", q.Name, "retries"))
+	retries, err := get[adminapi.WaitingRetries](ctx, from, adminapi.Path("queues", q.Name, "retries"))
 	if err != nil {
 		return e, err
 	}
 	e.Retrying, e.OnHold, e.Retries = retries.Total, retries.OnHold, retries.Retries
 	if retries.OnHold > 0 && retries.Next != "" { // those that need an operator must not be hidden by the others
-		held, err := get[admin.WaitingRetries](ctx, from, admin.Path("queues", q.Name, "retries")+"?on-hold=true")
+		held, err := get[adminapi.WaitingRetries](ctx, from, adminapi.Path("queues", q.Name, "retries")+"?on-hold=true")
 		if err != nil {
 			return e, err
 		}
@@ -42,28 +42,28 @@ func (Service) Why(ctx context.Context, from admin.Source, kind, name string) (e
 	e.Reasons = append(problems.Reasons, steps...) // never nil, which JSON would show as null
 	e.Reasons = append(e.Reasons, routes...)
 	e.RouteNotes = notes
-	e.Settings, _, err = admin.List[admin.Origin](ctx, from, admin.Path("addresses", q.Name, "policy"), "settings", nil)
+	e.Settings, _, err = adminapi.List[adminapi.Origin](ctx, from, adminapi.Path("addresses", q.Name, "policy"), "settings", nil)
 	if err != nil {
 		return e, err
 	}
-	if room, displaces := admin.RoomBeforeLoss(e.Settings, q.Depth); displaces {
+	if room, displaces := adminapi.RoomBeforeLoss(e.Settings, q.Depth); displaces {
 		e.SafeArrivals = &room
 	}
 	if schedule, err := ScheduleAt(LevelOf(ctx, from), e.Settings); err == nil && e.Failing > 0 {
 		e.Reasons = append(e.Reasons, DescribeSchedule(schedule, e.Settings))
 	}
 	// The status needs a permission that the caller may lack.
-	if st, err := get[admin.Status](ctx, from, admin.Path("status")); err == nil {
+	if st, err := get[adminapi.Status](ctx, from, adminapi.Path("status")); err == nil {
 		e.Reasons = append(e.Reasons, st.Alarms...)
 	}
 	return e, nil
 }
 
 // whyMissing explains an address that does not exist, if clients or outboxes wait for it. Otherwise it returns missing.
-func whyMissing(ctx context.Context, from admin.Source, name string, missing error) (admin.Explanation, error) {
-	problems, err := get[admin.ProblemReasons](ctx, from, admin.Path("queues", name, "problems"))
+func whyMissing(ctx context.Context, from adminapi.Source, name string, missing error) (adminapi.Explanation, error) {
+	problems, err := get[adminapi.ProblemReasons](ctx, from, adminapi.Path("queues", name, "problems"))
 	if err != nil || len(problems.Reasons) == 0 {
-		return admin.Explanation{}, missing
+		return adminapi.Explanation{}, missing
 	}
-	return admin.Explanation{Name: name, Reasons: append([]string{missing.Error()}, problems.Reasons...)}, nil
+	return adminapi.Explanation{Name: name, Reasons: append([]string{missing.Error()}, problems.Reasons...)}, nil
 }

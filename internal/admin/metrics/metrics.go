@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/server"
 )
@@ -70,7 +70,7 @@ func (m *Metrics) Decided(total, discharge time.Duration) {
 
 // Node is a node's status at the time of a scrape.
 type Node struct {
-	Status  admin.Status
+	Status  adminapi.Status
 	Replica replica.Status
 	Busy    replica.Busy
 	Server  server.Stats
@@ -151,7 +151,7 @@ func (n *Node) collect(s series) {
 		"goversion", runtime.Version())
 	s.put("node_info", "Always 1; the labels give the node and cluster IDs.", 1, "node",
 		strconv.FormatUint(n.Status.Node, 10), "cluster", hex.EncodeToString(r.Cluster[:]))
-	names := admin.Names(r.Names)
+	names := adminapi.Names(r.Names)
 	s.put("node_name_info", "Always 1; the labels give the node's ID and name.", 1,
 		"node", strconv.FormatUint(n.Status.Node, 10), "name", cmp.Or(n.Status.Name, names.Of(n.Status.Node)))
 	for check, err := range n.Ready {

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -138,7 +138,7 @@ func (r *Recorder) Rates(name string) (stored, consumed float64) {
 }
 
 // Samples implements [admin.Monitor].
-func (r *Recorder) Samples(name string, last time.Duration) admin.History {
+func (r *Recorder) Samples(name string, last time.Duration) adminapi.History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	names, s := clusterSeries, r.cluster
@@ -153,7 +153,7 @@ func (r *Recorder) Samples(name string, last time.Duration) admin.History {
 	}
 	s = s.reader()
 	now := time.Now()
-	h := admin.History{Now: now.UnixMilli(), Step: Step.Milliseconds(), Times: []int64{}, Series: map[string][]float64{}}
+	h := adminapi.History{Now: now.UnixMilli(), Step: Step.Milliseconds(), Times: []int64{}, Series: map[string][]float64{}}
 	columns, before := make([][]float64, len(names)), make([]int64, len(names))
 	for i, at := range r.times {
 		copy(before, s.base)

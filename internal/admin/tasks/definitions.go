@@ -13,13 +13,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/input/yamldoc"
 )
 
 // Export implements [admin.Tasks].
-func (Service) Export(ctx context.Context, api admin.Client) (string, error) {
+func (Service) Export(ctx context.Context, api adminapi.Client) (string, error) {
 	file, err := definitions.Export(ctx, api)
 	if err != nil {
 		return "", err
@@ -30,10 +30,10 @@ func (Service) Export(ctx context.Context, api admin.Client) (string, error) {
 	return toYAML(file)
 }
 
-func withUnits(settings admin.Settings) admin.Settings {
-	shown := admin.Settings{}
+func withUnits(settings adminapi.Settings) adminapi.Settings {
+	shown := adminapi.Settings{}
 	for name, value := range settings {
-		shown[name] = admin.WithUnit(name, value)
+		shown[name] = adminapi.WithUnit(name, value)
 	}
 	return shown
 }
@@ -42,7 +42,7 @@ func toYAML(v any) (string, error) {
 	if v == nil {
 		return "", nil
 	}
-	if settings, ok := v.(admin.Settings); ok {
+	if settings, ok := v.(adminapi.Settings); ok {
 		v = withUnits(settings)
 	}
 	var out strings.Builder
@@ -52,34 +52,34 @@ func toYAML(v any) (string, error) {
 }
 
 // Diff implements [admin.Tasks].
-func (Service) Diff(ctx context.Context, api admin.Client, want admin.Definitions) (admin.Plan, error) {
+func (Service) Diff(ctx context.Context, api adminapi.Client, want adminapi.Definitions) (adminapi.Plan, error) {
 	changes, plan, err := compare(ctx, api, want)
 	if err != nil {
 		return plan, err
 	}
-	before, _, err := admin.List[admin.Policy](ctx, api, admin.Path("policies"), "policies", nil)
-	queues, _, err2 := admin.List[admin.Queue](ctx, api, admin.Path("queues"), "queues", url.Values{"where": {"depth>0"}})
-	histories, err3 := admin.HistoryQueues(ctx, api)
-	plan.Risk = admin.RiskOf(append(queues, histories...), before, definitions.Policies(slices.Clone(before), changes))
+	before, _, err := adminapi.List[adminapi.Policy](ctx, api, adminapi.Path("policies"), "policies", nil)
+	queues, _, err2 := adminapi.List[adminapi.Queue](ctx, api, adminapi.Path("queues"), "queues", url.Values{"where": {"depth>0"}})
+	histories, err3 := adminapi.HistoryQueues(ctx, api)
+	plan.Risk = adminapi.RiskOf(append(queues, histories...), before, definitions.Policies(slices.Clone(before), changes))
 	return plan, cmp.Or(err, err2, err3)
 }
 
 // Apply implements [admin.Tasks].
 func (Service) Apply(
-	ctx context.Context, api admin.Client, want admin.Definitions, until time.Time,
-) (admin.Plan, error) {
+	ctx context.Context, api adminapi.Client, want adminapi.Definitions, until time.Time,
+) (adminapi.Plan, error) {
 	changes, plan, err := compare(ctx, api, want)
 	if err != nil {
 		return plan, err
 	}
 	if want.Plan != "" && want.Plan != plan.ID {
-		return plan, &admin.StatusError{
+		return plan, &adminapi.StatusError{
 			Code: http.StatusPreconditionFailed,
 			Text: "the cluster has changed since the comparison, and nothing more was applied: compare again",
 		}
 	}
 	if want.MaxRemoved != nil && plan.Messages > *want.MaxRemoved {
-		return plan, &admin.StatusError{
+		return plan, &adminapi.StatusError{
 			Code: http.StatusPreconditionFailed,
 			Text: fmt.Sprint("nothing more was applied, because the number of messages to delete has risen to ", plan.Messages),
 		}
@@ -93,7 +93,7 @@ func (Service) Apply(
 	}
 	for _, c := range changes {
 		if err := c.NeedsForce(force); err != nil && !want.Force {
-			return plan, &admin.StatusError{Code: http.StatusConflict, Text: err.Error()}
+			return plan, &adminapi.StatusError{Code: http.StatusConflict, Text: err.Error()}
 		}
 	}
 	for _, c := range changes {
@@ -115,15 +115,15 @@ func (Service) Apply(
 
 // compare returns the changes that want needs, and the same as a plan.
 func compare(
-	ctx context.Context, api admin.Client, want admin.Definitions,
-) (changes []definitions.Change, plan admin.Plan, err error) {
+	ctx context.Context, api adminapi.Client, want adminapi.Definitions,
+) (changes []definitions.Change, plan adminapi.Plan, err error) {
 	file, err := definitions.Parse([]byte(want.Text))
 	if err != nil {
-		return nil, plan, admin.BadRequest(err)
+		return nil, plan, adminapi.BadRequest(err)
 	}
 	if file.Empty() && (!want.ForDevelopment || want.Prune) {
 		err = errors.New("the text defines no queue, topic, subscription, policy, role, user, route, schedule or bridge")
-		return nil, plan, admin.BadRequest(err)
+		return nil, plan, adminapi.BadRequest(err)
 	}
 	have, err := definitions.Export(ctx, api)
 	if err != nil {
@@ -131,14 +131,14 @@ func compare(
 	}
 	if want.ForDevelopment {
 		if err := file.TrimForDevelopment(have); err != nil {
-			return nil, plan, admin.BadRequest(err)
+			return nil, plan, adminapi.BadRequest(err)
 		}
 	}
 	changes, kept, err := definitions.Diff(have, file, want.Prune)
 	if err != nil {
-		return nil, plan, &admin.StatusError{Code: http.StatusConflict, Text: err.Error()}
+		return nil, plan, &adminapi.StatusError{Code: http.StatusConflict, Text: err.Error()}
 	}
-	plan = admin.Plan{Changes: []admin.PlannedChange{}, Kept: []string{}, Risk: admin.Risk{Addresses: []string{}}}
+	plan = adminapi.Plan{Changes: []adminapi.PlannedChange{}, Kept: []string{}, Risk: adminapi.Risk{Addresses: []string{}}}
 	for _, c := range changes {
 		was, err := toYAML(c.Was)
 		to, err2 := toYAML(c.To)
@@ -147,7 +147,7 @@ func compare(
 		}
 		plan.Messages += c.Messages
 		plan.Changes = append(plan.Changes,
-			admin.PlannedChange{Action: c.Action, Kind: c.Kind, Name: c.Name, Was: was, To: to, InUse: c.InUse})
+			adminapi.PlannedChange{Action: c.Action, Kind: c.Kind, Name: c.Name, Was: was, To: to, InUse: c.InUse})
 	}
 	for _, k := range kept {
 		plan.Kept = append(plan.Kept, fmt.Sprintf("%s %s is kept: %s", k.Kind, k.Name, k.Reason))
@@ -158,7 +158,7 @@ func compare(
 }
 
 // planID leaves out the counts of an address that is in use, because they change with every message.
-func planID(changes []admin.PlannedChange) string {
+func planID(changes []adminapi.PlannedChange) string {
 	var text []byte
 	for _, c := range changes {
 		text = fmt.Appendf(text, "%q %t\n", []string{c.Action, c.Kind, c.Name, c.Was, c.To}, c.InUse != "")

@@ -1,5 +1,5 @@
 // Package tasks carries out the admin API's jobs that consist of many operations: retrying dead letters, and comparing
-// and applying definitions. It acts only through an [admin.Client], so each step is authorized and audited as the
+// and applying definitions. It acts only through an [adminapi.Client], so each step is authorized and audited as the
 // caller's own request.
 package tasks
 
@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -19,20 +19,20 @@ type Service struct{}
 
 // Retry implements [admin.Tasks].
 func (Service) Retry(
-	ctx context.Context, api admin.Client, queue string, want admin.Retry, until time.Time,
-) (done admin.Retried, err error) {
+	ctx context.Context, api adminapi.Client, queue string, want adminapi.Retry, until time.Time,
+) (done adminapi.Retried, err error) {
 	end, after, err := boundsOf(want)
 	if err != nil {
-		return done, admin.BadRequest(err)
+		return done, adminapi.BadRequest(err)
 	}
-	browse := admin.Browse{Queue: queue, NoBodies: true, Incarnation: end.Incarnation(), After: after}
+	browse := adminapi.Browse{Queue: queue, NoBodies: true, Incarnation: end.Incarnation(), After: after}
 	origins, err := diagnose.ReadOrigins(ctx, api, queue)
 	if err != nil {
 		return done, err
 	}
 	for matched := uint64(0); ; {
 		batches := map[diagnose.Origin][]uint64{}
-		slice, err := api.Browse(ctx, browse, func(m *admin.Message) error {
+		slice, err := api.Browse(ctx, browse, func(m *adminapi.Message) error {
 			death := diagnose.LastDeath(diagnose.Deaths(m))
 			if matched < want.Limit && end.Covers(m.Position) && selects(want, death) {
 				matched++
@@ -43,13 +43,13 @@ func (Service) Retry(
 			return nil
 		})
 		for to, positions := range batches {
-			var moved admin.Moved
+			var moved adminapi.Moved
 			if err == nil {
-				move := admin.Move{
+				move := adminapi.Move{
 					Incarnation: slice.Incarnation, Positions: positions, To: to.Address,
 					Subscription: to.Subscription,
 				}
-				err = api.Call(ctx, http.MethodPost, admin.Path("queues", queue, "move"), move, &moved)
+				err = api.Call(ctx, http.MethodPost, adminapi.Path("queues", queue, "move"), move, &moved)
 			}
 			done.Messages += moved.Messages + moved.Displaced
 		}
@@ -61,7 +61,7 @@ func (Service) Retry(
 			return done, nil
 		}
 		if end.Incarnation() == 0 {
-			if end, err = admin.ParseEndMark(slice.End); err != nil {
+			if end, err = adminapi.ParseEndMark(slice.End); err != nil {
 				return done, err
 			}
 		}
@@ -74,17 +74,17 @@ func (Service) Retry(
 }
 
 // boundsOf returns the end of a retry, and the position after which it continues.
-func boundsOf(want admin.Retry) (end admin.EndMark, after uint64, err error) {
+func boundsOf(want adminapi.Retry) (end adminapi.EndMark, after uint64, err error) {
 	if want.After != "" {
 		if _, err := fmt.Sscanf(want.After, "%d/%s", &after, &want.End); err != nil {
 			return end, 0, fmt.Errorf("after %.60q: want the next value of an earlier answer", want.After)
 		}
 	}
-	end, err = admin.ParseEndMark(want.End)
+	end, err = adminapi.ParseEndMark(want.End)
 	return end, after, err
 }
 
-func selects(want admin.Retry, d admin.Death) bool {
+func selects(want adminapi.Retry, d adminapi.Death) bool {
 	is := func(wanted *string, value string) bool { return wanted == nil || *wanted == value }
 	if d.Reason == forward.ReasonDuplicateID && want.Reason == nil {
 		return false

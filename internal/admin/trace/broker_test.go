@@ -14,6 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -145,7 +146,7 @@ func (b *broker) get(path string) *httptest.ResponseRecorder {
 }
 
 // request returns the last line of the response. query is an ID, and perhaps further parameters.
-func (b *broker) request(query string) (last admin.ChainLine) {
+func (b *broker) request(query string) (last adminapi.ChainLine) {
 	b.t.Helper()
 	w := b.get("/api/v1/trace/chain?message-id=" + query)
 	if w.Code != http.StatusOK {

@@ -8,19 +8,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // wantListed compares the IDs on all pages of the console's browser, and returns the last page.
-func (b *broker) wantListed(name, query, want string) (page admin.Previews) {
+func (b *broker) wantListed(name, query, want string) (page adminapi.Previews) {
 	b.t.Helper()
 	var ids []string
 	for after := "0"; after != ""; after = page.Next {
-		page = admin.Previews{}
-		w := b.get(admin.Path("queues", name, "previews") + "?page-size=2&after=" + after + "&" + query)
+		page = adminapi.Previews{}
+		w := b.get(adminapi.Path("queues", name, "previews") + "?page-size=2&after=" + after + "&" + query)
 		testkit.Must(b.t, json.Unmarshal(w.Body.Bytes(), &page))
 		for _, m := range page.Messages {
 			ids = append(ids, *m.ID)
@@ -90,7 +90,7 @@ func TestSubscriptionIsBrowsedOnlyThroughItsTopic(t *testing.T) {
 	ids, _ := b.state.Machine.MoveTargets("t", "fast", 0)
 	query := fmt.Sprintf("subscription=%x", ids[0])
 	wantStatus := func(topic string, want int) {
-		if w := b.get(admin.Path("queues", topic, "previews") + "?" + query); w.Code != want {
+		if w := b.get(adminapi.Path("queues", topic, "previews") + "?" + query); w.Code != want {
 			t.Errorf("%s: got %d %s, want %d", topic, w.Code, w.Body, want)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
@@ -208,7 +208,7 @@ func (b *backlog) depth(ctx context.Context) (int, error) {
 // eachQueue sends one admin request for each queue, to the queue's path followed by suffix.
 func (b *backlog) eachQueue(ctx context.Context, method, suffix string) error {
 	return b.eachName(func(name string) error {
-		return admin.Call(ctx, b.node.Admin, method, "/api/v1/queues/"+url.PathEscape(name)+suffix, nil, nil)
+		return adminapi.Call(ctx, b.node.Admin, method, "/api/v1/queues/"+url.PathEscape(name)+suffix, nil, nil)
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // findLeader returns the admin address of the leader among admins.
@@ -16,8 +16,8 @@ func findLeader(ctx context.Context, admins []string) (string, error) {
 	var errs []error
 	for _, addr := range admins {
 		call, cancel := context.WithTimeout(ctx, 2*time.Second)
-		var st admin.Status
-		err := admin.Call(call, addr, http.MethodGet, "/api/v1/status", nil, &st)
+		var st adminapi.Status
+		err := adminapi.Call(call, addr, http.MethodGet, "/api/v1/status", nil, &st)
 		cancel()
 		switch {
 		case err != nil:
@@ -38,7 +38,7 @@ func postRaw(ctx context.Context, leader string, c Config) (res Result, err erro
 		"size":     {fmt.Sprint(c.Size)},
 		"duration": {c.Duration.String()},
 	}
-	err = admin.Call(ctx, leader, http.MethodPost, "/api/v1/bench/raw?"+query.Encode(), nil, &res)
+	err = adminapi.Call(ctx, leader, http.MethodPost, "/api/v1/bench/raw?"+query.Encode(), nil, &res)
 	if err != nil {
 		err = fmt.Errorf("raw at the leader's admin port %s: %w (it needs --dev)", leader, err)
 	}
@@ -50,8 +50,8 @@ func deleteQueues(ctx context.Context, admins []string, queues ...string) error 
 	var err error
 	for _, queue := range queues {
 		for _, addr := range admins {
-			err = admin.Call(ctx, addr, http.MethodDelete, "/api/v1/queues/"+url.PathEscape(queue), nil, nil)
-			if err == nil || admin.StatusOf(err) == http.StatusNotFound {
+			err = adminapi.Call(ctx, addr, http.MethodDelete, "/api/v1/queues/"+url.PathEscape(queue), nil, nil)
+			if err == nil || adminapi.StatusOf(err) == http.StatusNotFound {
 				err = nil
 				break
 			}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // UsagePattern is the route of UsageHandler on the admin port of a --dev node.
@@ -127,7 +127,7 @@ func usage(ctx context.Context, addr string, gc bool) (u Usage, err error) {
 	if gc {
 		query = "?gc=1"
 	}
-	if err = admin.Call(ctx, addr, http.MethodGet, "/api/v1/bench/usage"+query, nil, &u); err != nil {
+	if err = adminapi.Call(ctx, addr, http.MethodGet, "/api/v1/bench/usage"+query, nil, &u); err != nil {
 		return u, fmt.Errorf("reading the resource usage of the node at %s: %w", addr, err)
 	}
 	return u, nil

@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // drainTimeout is how long a queue that gets no more messages may go without becoming shorter.
@@ -16,7 +16,7 @@ const drainTimeout = 90 * time.Second
 
 // depth returns a queue's counters from the first node that answers. It asks them in random order, because a stuck
 // one can use up all the time of ctx.
-func (d *Demo) depth(ctx context.Context, queue string) (q admin.Queue, exists bool, err error) {
+func (d *Demo) depth(ctx context.Context, queue string) (q adminapi.Queue, exists bool, err error) {
 	nodes := d.cluster.Nodes()
 	for _, i := range rand.Perm(len(nodes)) {
 		if q, exists, err = nodes[i].Queue(ctx, queue); err == nil {
@@ -39,7 +39,7 @@ func (d *Demo) drain(ctx context.Context, queues ...string) error {
 // awaitEmpty polls a queue until it is empty. It gives up when the queue has not become shorter for
 // drainTimeout, so a slow machine is not mistaken for a broker that has lost messages.
 func awaitEmpty(
-	ctx context.Context, queue string, depth func(context.Context, string) (admin.Queue, bool, error),
+	ctx context.Context, queue string, depth func(context.Context, string) (adminapi.Queue, bool, error),
 ) error {
 	lowest, since := uint64(math.MaxUint64), time.Now()
 	for {

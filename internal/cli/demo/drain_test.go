@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit/bubble"
 )
 
 // shrinking simulates a queue of ten messages that loses one a minute, until floor are left.
-func shrinking(floor int) func(context.Context, string) (admin.Queue, bool, error) {
+func shrinking(floor int) func(context.Context, string) (adminapi.Queue, bool, error) {
 	began := time.Now()
-	return func(context.Context, string) (q admin.Queue, exists bool, err error) {
+	return func(context.Context, string) (q adminapi.Queue, exists bool, err error) {
 		q.Depth = uint64(max(floor, 10-int(time.Since(began)/time.Minute)))
 		return q, true, nil
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // Verdict finds lost orders at the end of a run. The live page needs them earlier, and must never show a false
@@ -64,8 +64,8 @@ func (d *Demo) findMissing(ctx context.Context) {
 		return
 	}
 	present := map[OrderID]bool{}
-	for browse := (admin.Browse{Queue: ordersQueue}); ; {
-		slice, err := admin.Client{Addr: leader.Admin}.Browse(ctx, browse, func(m *admin.Message) error {
+	for browse := (adminapi.Browse{Queue: ordersQueue}); ; {
+		slice, err := adminapi.Client{Addr: leader.Admin}.Browse(ctx, browse, func(m *adminapi.Message) error {
 			parsed, err := oncemq.ParseMessage(m.Encoded)
 			if err != nil {
 				return err

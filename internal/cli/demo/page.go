@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/console"
 )
 
@@ -26,7 +27,7 @@ type page struct {
 	verdict atomic.Pointer[pageVerdict]
 
 	mu   sync.Mutex
-	last map[int]admin.Status // the last status of each node, shown while it does not answer
+	last map[int]adminapi.Status // the last status of each node, shown while it does not answer
 }
 
 // pageState is the answer of GET /state. Times are milliseconds.
@@ -76,7 +77,7 @@ func listenPage(d *Demo) (*page, error) {
 		return nil, fmt.Errorf("%w: --page %q: allowed: a loopback address such as 127.0.0.1:8160, or off",
 			ErrConfig, d.cfg.Page)
 	}
-	return &page{demo: d, listener: l, last: map[int]admin.Status{}}, nil
+	return &page{demo: d, listener: l, last: map[int]adminapi.Status{}}, nil
 }
 
 func (p *page) url() string { return "http://" + p.listener.Addr().String() + "/" }

@@ -8,24 +8,24 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/trace"
 )
 
 // anyNode returns a client of the admin API that moves on from a node with a fault.
-func (d *Demo) anyNode() admin.Client {
-	nodes := new(admin.Failover)
+func (d *Demo) anyNode() adminapi.Client {
+	nodes := new(adminapi.Failover)
 	for _, n := range d.cluster.Nodes() {
-		nodes.Nodes = append(nodes.Nodes, admin.Endpoint{Addr: n.Admin})
+		nodes.Nodes = append(nodes.Nodes, adminapi.Endpoint{Addr: n.Admin})
 	}
-	return admin.Client{Failover: nodes, Timeout: d.callTimeout}
+	return adminapi.Client{Failover: nodes, Timeout: d.callTimeout}
 }
 
 // keepHistory lets the live page trace orders that were consumed. The limits keep a long run's directories small.
 func (d *Demo) keepHistory(ctx context.Context) error {
-	settings := admin.Settings{"history": (10 * time.Minute).Milliseconds(), "history-bytes": 32 << 20}
+	settings := adminapi.Settings{"history": (10 * time.Minute).Milliseconds(), "history-bytes": 32 << 20}
 	return untilAvailable(ctx, func() error {
-		return d.anyNode().Call(ctx, http.MethodPut, admin.Path("policies", "#"), settings, nil)
+		return d.anyNode().Call(ctx, http.MethodPut, adminapi.Path("policies", "#"), settings, nil)
 	})
 }
 
@@ -33,7 +33,7 @@ func (d *Demo) keepHistory(ctx context.Context) error {
 func untilAvailable(ctx context.Context, request func() error) error {
 	for {
 		err := request()
-		status := admin.StatusOf(err)
+		status := adminapi.StatusOf(err)
 		refused := status != 0 && status != http.StatusServiceUnavailable
 		if err == nil || refused || wait(ctx, 200*time.Millisecond) != nil {
 			return err
@@ -64,7 +64,7 @@ func (p *page) traceOrder(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	var chain trace.Chain
 	if err := untilAvailable(ctx, func() (err error) {
-		chain, err = p.demo.anyNode().Chain(ctx, admin.ChainQuery{ID: id}, nil)
+		chain, err = p.demo.anyNode().Chain(ctx, adminapi.ChainQuery{ID: id}, nil)
 		return err
 	}); err != nil {
 		http.Error(w, fmt.Sprintf("tracing %.60q: %v", id, err), http.StatusServiceUnavailable)

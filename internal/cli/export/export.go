@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
@@ -34,8 +35,8 @@ const retryTimeout = 30 * time.Second
 // acquired are included. Messages that are settled during the export may be missing, and ones that arrive may
 // be included. Once a node has answered, Export survives a restart of that node.
 //
-// The result is valid even with an error. If the queue is gone, the error is an *admin.StatusError.
-func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer) (r Result, err error) {
+// The result is valid even with an error. If the queue is gone, the error is an *adminapi.StatusError.
+func Export(ctx context.Context, node adminapi.Client, b adminapi.Browse, w io.Writer) (r Result, err error) {
 	out := bufio.NewWriterSize(w, 256<<10)
 	r.Position = b.After
 	// answered is the time of the last response. It starts at zero so that a wrong address fails at once.
@@ -50,7 +51,7 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 	}
 	defer markAnswered()
 	for {
-		slice, err := node.Browse(ctx, b, func(m *admin.Message) error {
+		slice, err := node.Browse(ctx, b, func(m *adminapi.Message) error {
 			markAnswered()
 			if err := r.write(out, b.Queue, m); err != nil {
 				return err
@@ -59,7 +60,7 @@ func Export(ctx context.Context, node admin.Client, b admin.Browse, w io.Writer)
 			return nil
 		})
 		var failed *writeError
-		var status *admin.StatusError
+		var status *adminapi.StatusError
 		switch {
 		case err == nil:
 			markAnswered()
@@ -89,7 +90,7 @@ func FromStopped(
 ) (r Result, err error) {
 	out := bufio.NewWriterSize(w, 256<<10)
 	r.Position = of.After
-	err = node.Each(ctx, of, func(m *admin.Message) error {
+	err = node.Each(ctx, of, func(m *adminapi.Message) error {
 		if !m.Arrived.IsZero() && m.Arrived.UnixMilli() < since {
 			return nil
 		}
@@ -99,7 +100,7 @@ func FromStopped(
 }
 
 // write writes a message's line, and counts it.
-func (r *Result) write(out io.Writer, queue string, m *admin.Message) error {
+func (r *Result) write(out io.Writer, queue string, m *adminapi.Message) error {
 	text, err := Line(queue, m)
 	if err != nil {
 		return fmt.Errorf("message %d: %w", m.Position, err)
@@ -113,7 +114,7 @@ func (r *Result) write(out io.Writer, queue string, m *admin.Message) error {
 
 // Line returns a message as one line of JSON, without the newline. It records when the TTL and delay end, so that
 // an import does not start them again.
-func Line(queue string, m *admin.Message) ([]byte, error) {
+func Line(queue string, m *adminapi.Message) ([]byte, error) {
 	passage := forward.Passage{
 		Step: forward.Export, Now: time.Now().UnixMilli(), Delayed: m.Delayed && !m.Backoff,
 		Expires: max(0, m.Expires.UnixMilli()), Due: max(0, m.Due.UnixMilli()), // the zero time is before 1970
@@ -123,7 +124,7 @@ func Line(queue string, m *admin.Message) ([]byte, error) {
 
 // viewOf returns a message with its overlay applied, and then the passage unless that is nil. A malformed message is
 // returned as it is.
-func viewOf(m *admin.Message, passage *forward.Passage) []byte {
+func viewOf(m *adminapi.Message, passage *forward.Passage) []byte {
 	s, err := msgcodec.ParseSections(m.Encoded, limits)
 	if err != nil {
 		return m.Encoded
@@ -137,13 +138,13 @@ func viewOf(m *admin.Message, passage *forward.Passage) []byte {
 }
 
 // LineAsSent is like [Line], but shows the TTL and the delay as they were sent.
-func LineAsSent(queue string, m *admin.Message) ([]byte, error) {
+func LineAsSent(queue string, m *adminapi.Message) ([]byte, error) {
 	return placeOf(queue, m).encode(viewOf(m, nil))
 }
 
 // LineWithArrival is like [LineAsSent], but adds the time at which the message
 // entered the queue. An export leaves that out, because earlier releases refuse to import a key that they do not know.
-func LineWithArrival(queue string, m *admin.Message) ([]byte, error) {
+func LineWithArrival(queue string, m *adminapi.Message) ([]byte, error) {
 	l := placeOf(queue, m)
 	if !m.Arrived.IsZero() {
 		l.Arrived = m.Arrived.Format(time.RFC3339)
@@ -151,7 +152,7 @@ func LineWithArrival(queue string, m *admin.Message) ([]byte, error) {
 	return l.encode(viewOf(m, nil))
 }
 
-func placeOf(queue string, m *admin.Message) line {
+func placeOf(queue string, m *adminapi.Message) line {
 	return line{Queue: queue, Position: count(m.Position), DeliveryCount: count(m.Count), Held: m.Held}
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/message/jms"
@@ -143,7 +143,7 @@ func TestLineIncludesBrokerAnnotations(t *testing.T) {
 	over := msgcodec.AppendValue(nil, msgcodec.Map{
 		{Key: msgcodec.Symbol("a"), Value: "new"}, {Key: msgcodec.Symbol("c"), Value: uint32(1)},
 	})
-	text, err := Line("", &admin.Message{Encoded: message, Overlay: over})
+	text, err := Line("", &adminapi.Message{Encoded: message, Overlay: over})
 	want := `{"header":{"durable":true},"message-annotations":[[{"symbol":"a"},"new"],[{"symbol":"b"},` +
 		`"kept"],[{"symbol":"c"},{"uint":1}]],"data":["eA=="]}`
 	if err != nil || string(text) != want {
@@ -200,7 +200,7 @@ func TestMovedMessageIsExportedWithoutItsOldExpiry(t *testing.T) {
 		"moved":                {nil, false},
 		"sent with its deaths": {msgcodec.AppendMessageAnnotations(nil, deaths), true},
 	} {
-		text, err := Line("", &admin.Message{
+		text, err := Line("", &adminapi.Message{
 			Encoded: slices.Concat(header, c.annotations, rest), Overlay: msgcodec.AppendValue(nil, deaths),
 		})
 		has := func(part string) bool { return bytes.Contains(text, []byte(part)) }

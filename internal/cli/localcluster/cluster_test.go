@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -37,7 +37,7 @@ func serve(args []string) int {
 		flags.String(name, "", "")
 	}
 	_ = flags.Parse(args)
-	st := admin.Status{Node: *node, PID: os.Getpid(), Role: "follower", Safety: flags.Lookup("safety").Value.String()}
+	st := adminapi.Status{Node: *node, PID: os.Getpid(), Role: "follower", Safety: flags.Lookup("safety").Value.String()}
 	if *node == 2 {
 		st.Role, st.Term = "leader", 7
 	}
@@ -49,7 +49,7 @@ func serve(args []string) int {
 			http.Error(w, `{"error":"no such queue"}`, http.StatusNotFound)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(admin.Queue{Name: r.PathValue("name"), Depth: 5})
+		_ = json.NewEncoder(w).Encode(adminapi.Queue{Name: r.PathValue("name"), Depth: 5})
 	})
 	term := make(chan os.Signal, 1)
 	signal.Notify(term, syscall.SIGTERM) // before it is ready, or an early stop would kill it

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 )
 
@@ -238,15 +238,15 @@ func lastLine(path string) string {
 }
 
 // Status returns the node's /api/v1/status.
-func (n *Node) Status(ctx context.Context) (st admin.Status, err error) {
+func (n *Node) Status(ctx context.Context) (st adminapi.Status, err error) {
 	err = n.call(ctx, http.MethodGet, "/api/v1/status", &st)
 	return st, err
 }
 
 // Queue returns a queue's counters. exists is false if there is no such queue.
-func (n *Node) Queue(ctx context.Context, name string) (q admin.Queue, exists bool, err error) {
+func (n *Node) Queue(ctx context.Context, name string) (q adminapi.Queue, exists bool, err error) {
 	err = n.call(ctx, http.MethodGet, "/api/v1/queues/"+url.PathEscape(name), &q)
-	if admin.StatusOf(err) == http.StatusNotFound {
+	if adminapi.StatusOf(err) == http.StatusNotFound {
 		return q, false, nil
 	}
 	return q, err == nil, err
@@ -258,7 +258,7 @@ const callTimeout = 2 * time.Second
 func (n *Node) call(ctx context.Context, method, path string, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return admin.Call(ctx, n.Admin, method, path, nil, answer)
+	return adminapi.Call(ctx, n.Admin, method, path, nil, answer)
 }
 
 // environment returns this process's environment without the settings that are meant for the user's own node.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -126,7 +126,7 @@ type classic struct {
 	declared *addresses
 	// hints has the patterns whose names are, as the user says, all of one kind. The most specific comes first.
 	hints   []destination
-	routes  map[string]admin.RouteSpec
+	routes  map[string]adminapi.RouteSpec
 	access  *authorization
 	entries []*policyEntry
 	// fallback applies to the destinations that no entry matches.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -38,7 +38,7 @@ func textOr(r *report, e *element, name, usual string) string {
 }
 
 func readDeadLetterStrategy(r *report, entry *element) deadLetterStrategy {
-	shared := destination{kind: admin.KindQueue, name: sharedDeadLetterQueue}
+	shared := destination{kind: adminapi.KindQueue, name: sharedDeadLetterQueue}
 	s := deadLetterStrategy{e: entry, target: func(*oldAddress) destination { return shared }}
 	for _, s.e = range inline(r, entry, "deadLetterStrategy", "sharedDeadLetterStrategy") {
 		for _, kind := range classicKinds {
@@ -67,13 +67,13 @@ func readIndividualTargets(r *report, e *element) func(old *oldAddress) destinat
 	for _, word := range []string{"Queue", "Topic"} {
 		kind := strings.ToLower(word)
 		n := naming{
-			kind: admin.KindTopic, prefix: textOr(r, e, kind+"Prefix", sharedDeadLetterQueue+"."+word+"."),
+			kind: adminapi.KindTopic, prefix: textOr(r, e, kind+"Prefix", sharedDeadLetterQueue+"."+word+"."),
 			suffix: r.text(e.take(kind + "Suffix")),
 		}
 		if isOn(r, e, "useQueueFor"+word+"Messages") {
-			n.kind = admin.KindQueue
+			n.kind = adminapi.KindQueue
 		}
-		if kind == admin.KindTopic && r.boolean(e.peek("destinationPerDurableSubscriber")) {
+		if kind == adminapi.KindTopic && r.boolean(e.peek("destinationPerDurableSubscriber")) {
 			n.suffix = anyWord + n.suffix
 		}
 		byKind[kind] = n
@@ -89,7 +89,7 @@ func (c *classic) declareDeadLetterQueue(s deadLetterStrategy, old *oldAddress) 
 		return
 	}
 	switch d := s.target(old); {
-	case d.kind != admin.KindQueue || strings.ContainsAny(d.name, ",>") || len(d.name) > command.MaxSettingText:
+	case d.kind != adminapi.KindQueue || strings.ContainsAny(d.name, ",>") || len(d.name) > command.MaxSettingText:
 		c.r.note(Unsupported, s.e, "only one queue, with a name of up to %d bytes, can take these messages; they go "+
 			"to DLQ.NAME and %s", command.MaxSettingText, expiredQueue)
 	case !strings.Contains(d.name, anyWord):
@@ -107,7 +107,7 @@ func (c *classic) setDeadLetters(p policy, x choice) {
 	s, queue := x.deadLetters, ""
 	if s.target != nil {
 		d := s.target(x.old)
-		if d.kind == admin.KindQueue && c.declared.kind(d.name) == d.kind && len(d.name) <= command.MaxSettingText {
+		if d.kind == adminapi.KindQueue && c.declared.kind(d.name) == d.kind && len(d.name) <= command.MaxSettingText {
 			queue = d.name
 		}
 	}

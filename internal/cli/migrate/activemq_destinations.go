@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -14,7 +14,7 @@ import (
 const descendants = ">"
 
 // classicKinds has the kinds of address, which are also Classic's names for their elements and attributes. Read only.
-var classicKinds = []string{admin.KindQueue, admin.KindTopic}
+var classicKinds = []string{adminapi.KindQueue, adminapi.KindTopic}
 
 // destination is a name or a wildcard of Classic, in which queues and topics have separate names.
 type destination struct {
@@ -55,7 +55,7 @@ func classicPattern(name string) string {
 func (d destination) isWildcard() bool { return pattern.HasWildcard(d.pattern) }
 
 func (d destination) isAdvisory() bool {
-	return d.kind == admin.KindTopic && strings.HasPrefix(d.name, "ActiveMQ.Advisory.")
+	return d.kind == adminapi.KindTopic && strings.HasPrefix(d.name, "ActiveMQ.Advisory.")
 }
 
 // test tells whether d applies to an address. One without a pattern may apply to any that is not declared.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -67,7 +67,7 @@ func (c *classic) readPolicies(broker *element) {
 		}
 	}
 	for _, x := range append([]*policyEntry{c.fallback}, c.entries...) {
-		c.declareDeadLetterQueue(x.deadLetters, &oldAddress{name: anyWord, kind: admin.KindQueue})
+		c.declareDeadLetterQueue(x.deadLetters, &oldAddress{name: anyWord, kind: adminapi.KindQueue})
 	}
 }
 
@@ -126,7 +126,7 @@ func (x *policyEntry) precedes(y *policyEntry, old *oldAddress) bool {
 	case x.text == old.name || y.text == old.name:
 		return x.text == old.name
 	case x.kind != y.kind:
-		return x.kind == admin.KindQueue
+		return x.kind == adminapi.KindQueue
 	case x.matchesText(y.text):
 		return false
 	}
@@ -166,11 +166,11 @@ func (c *classic) choices(name string) (all []choice) {
 		return all
 	}
 	const queues = consumerPrefix + virtualTopics
-	queue := &oldAddress{name: strings.Replace(consumerPrefix, pattern.One, anyWord, 1) + name, kind: admin.KindQueue}
+	queue := &oldAddress{name: strings.Replace(consumerPrefix, pattern.One, anyWord, 1) + name, kind: adminapi.KindQueue}
 	covered := false
 	for _, x := range c.entries {
 		for _, d := range x.destinations {
-			if d.kind == admin.KindQueue && (d.pattern == "" || pattern.Overlaps(d.pattern, queues)) {
+			if d.kind == adminapi.KindQueue && (d.pattern == "" || pattern.Overlaps(d.pattern, queues)) {
 				all = append(all, choice{x, queue})
 				covered = covered || pattern.Covers(d.pattern, queues)
 			}
@@ -185,7 +185,7 @@ func (c *classic) choices(name string) (all []choice) {
 func (c *classic) policies(name string) (all []policy) {
 	for _, x := range c.choices(name) {
 		p := policy{command.MaxFailures: {number: classicDeliveries}}
-		p.setFlag(command.Exclusive, x.exclusive, x.old.kind == admin.KindQueue && c.r.boolean(x.exclusive))
+		p.setFlag(command.Exclusive, x.exclusive, x.old.kind == adminapi.KindQueue && c.r.boolean(x.exclusive))
 		c.setDeadLetters(p, x)
 		if e := c.offlineTimeout; e != nil && !pattern.Match(virtualTopics, name) {
 			p.setSubscriptionExpiry(c.r, e, c.r.count(e))

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -178,7 +178,7 @@ func (a *authorization) readMap(r *report, authorizationMap *element) {
 				continue
 			}
 			a.entries = append(a.entries, x)
-			if x.kind == admin.KindQueue && x.isWildcard() && strings.HasPrefix(x.name, "Consumer.") {
+			if x.kind == adminapi.KindQueue && x.isWildcard() && strings.HasPrefix(x.name, "Consumer.") {
 				r.note(Changed, e, "an undeclared queue of a virtual topic becomes a subscription, which needs consume on "+
 					"the topic; to keep this entry in force, declare each queue with --queue")
 			}

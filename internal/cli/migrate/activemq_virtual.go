@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -26,7 +26,7 @@ type forwarding struct {
 }
 
 // readVirtualDestinations returns the routes, and declares their ends.
-func (c *classic) readVirtualDestinations(broker *element) map[string]admin.RouteSpec {
+func (c *classic) readVirtualDestinations(broker *element) map[string]adminapi.RouteSpec {
 	var composites []forwarding
 	var topics []*element
 	for _, interceptor := range broker.all("destinationInterceptors", "virtualDestinationInterceptor") {
@@ -89,7 +89,7 @@ func (c *classic) readComposite(e *element, kind string) (all []forwarding) {
 
 func (c *classic) readVirtualTopic(e *element) (all []forwarding) {
 	prefix, postfix := textOr(c.r, e, "prefix", consumerPrefix), c.r.text(e.take("postfix"))
-	for _, d := range parseDestinations(admin.KindTopic, textOr(c.r, e, "name", descendants)) {
+	for _, d := range parseDestinations(adminapi.KindTopic, textOr(c.r, e, "name", descendants)) {
 		if prefix != consumerPrefix || postfix != "" || !pattern.Covers(virtualTopics, d.pattern) {
 			c.r.note(Unsupported, e, "a queue that is not named Consumer.NAME.VirtualTopic.TOPIC gets messages only "+
 				"through a route; declare each with --queue, which adds its route")
@@ -107,13 +107,13 @@ func (c *classic) feedConsumerQueues(e *element, name, prefix, postfix string) (
 		c.r.fault(e, "its prefix or postfix is not valid text")
 		return nil
 	}
-	for _, queue := range c.declared.names(admin.KindQueue) {
-		to := destination{kind: admin.KindQueue, name: c.declared.byName[queue][0].name}
+	for _, queue := range c.declared.names(adminapi.KindQueue) {
+		to := destination{kind: adminapi.KindQueue, name: c.declared.byName[queue][0].name}
 		m := consumer.FindStringSubmatch(to.name)
 		if m == nil || !pattern.Match(classicPattern(name), m[1]) {
 			continue
 		}
-		if from := (destination{kind: admin.KindTopic, name: m[1]}); c.declare(e, from) != "" {
+		if from := (destination{kind: adminapi.KindTopic, name: m[1]}); c.declare(e, from) != "" {
 			all = append(all, forwarding{e: e, from: from, to: to, copies: true})
 		}
 	}
@@ -122,14 +122,14 @@ func (c *classic) feedConsumerQueues(e *element, name, prefix, postfix string) (
 
 // writeRoutes lets all routes of a source copy if anything else needs its messages. A moving route would take them
 // from the copying ones and from a virtual topic's subscriptions, whereas Classic serves each on its own.
-func (c *classic) writeRoutes(all []forwarding) map[string]admin.RouteSpec {
+func (c *classic) writeRoutes(all []forwarding) map[string]adminapi.RouteSpec {
 	list := newRouteList(c.r)
 	sources := map[string]*element{}
 	for _, name := range slices.Sorted(maps.Keys(c.declared.byName)) {
 		old := c.declared.byName[name][0]
 		own := slices.DeleteFunc(slices.Clone(all), func(f forwarding) bool { return f.from.test(old) != always })
 		copies := slices.ContainsFunc(own, func(f forwarding) bool { return f.copies }) ||
-			(old.kind == admin.KindTopic && pattern.Match(virtualTopics, name))
+			(old.kind == adminapi.KindTopic && pattern.Match(virtualTopics, name))
 		for _, f := range own {
 			if copies && !f.copies {
 				c.r.note(Changed, f.e, "its route copies, because other destinations need the messages of %q too", name)
@@ -140,7 +140,7 @@ func (c *classic) writeRoutes(all []forwarding) map[string]admin.RouteSpec {
 				c.r.note(Changed, f.e, "its selector takes %s to be %q, also in a forwarded message", destinationName, name)
 			}
 			sources[name] = f.e
-			list.add(f.e, name+"-to-"+to, admin.RouteSpec{From: name, To: to, Selector: selector, Copy: copies})
+			list.add(f.e, name+"-to-"+to, adminapi.RouteSpec{From: name, To: to, Selector: selector, Copy: copies})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(sources)) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -72,7 +72,7 @@ func checkAddress(name string) error {
 	case strings.Contains(name, "::"):
 		return errors.New(`a name cannot contain "::"`)
 	}
-	return cmp.Or(admin.CheckName(name), admin.CheckNoPrefix(name))
+	return cmp.Or(adminapi.CheckName(name), adminapi.CheckNoPrefix(name))
 }
 
 // withoutPrefix returns the name that an old address has in OncemQ.

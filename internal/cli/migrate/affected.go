@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -110,9 +110,9 @@ func (n *artemisNames) resolve(e *element, text string) (names []string) {
 }
 
 func (c *classic) resolve(e *element, text string) (names []string) {
-	kind := admin.KindQueue
-	if strings.Contains(strings.ToLower(e.parent.name+e.name), admin.KindTopic) {
-		kind = admin.KindTopic
+	kind := adminapi.KindQueue
+	if strings.Contains(strings.ToLower(e.parent.name+e.name), adminapi.KindTopic) {
+		kind = adminapi.KindTopic
 	}
 	for _, d := range parseDestinations(kind, text) {
 		if !pattern.HasWildcard(d.pattern) {

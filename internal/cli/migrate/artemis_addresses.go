@@ -3,7 +3,7 @@ package migrate
 import (
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -23,7 +23,7 @@ func (n *artemisNames) readAddresses(r *report, config *element) {
 	var bound []*element
 	for _, e := range config.all("queues", "queue") {
 		if name := r.required(e, "address"); r.required(e, "name") == name && !strings.HasPrefix(name, "jms.topic.") {
-			old, _ := a.declare(e, name, admin.KindQueue)
+			old, _ := a.declare(e, name, adminapi.KindQueue)
 			if routing := e.take("routing-type"); strings.EqualFold(r.text(routing), "MULTICAST") {
 				r.note(Changed, routing, "its address became a queue, which refuses the clients of a topic")
 			}
@@ -32,13 +32,13 @@ func (n *artemisNames) readAddresses(r *report, config *element) {
 			bound = append(bound, e)
 		}
 	}
-	for _, kind := range []string{admin.KindQueue, admin.KindTopic} {
+	for _, kind := range []string{adminapi.KindQueue, adminapi.KindTopic} {
 		for _, e := range config.all(kind) {
 			name := r.required(e, "name")
 			if n.prefixed {
 				name = "jms." + kind + "." + name
 			}
-			if old, _ := a.declare(e, name, kind); kind == admin.KindQueue {
+			if old, _ := a.declare(e, name, kind); kind == adminapi.KindQueue {
 				a.readQueue(old, e)
 			}
 		}
@@ -69,7 +69,7 @@ func (a addressReader) declare(e *element, oldName, kind string) (old *oldAddres
 		return &oldAddress{}, ""
 	}
 	old, name = a.names.declared.declare(e, oldName, kind)
-	if kind == admin.KindTopic {
+	if kind == adminapi.KindTopic {
 		old.queues = []*element{nil}
 	}
 	return old, name
@@ -79,9 +79,9 @@ func (a addressReader) declare(e *element, oldName, kind string) (old *oldAddres
 func (a addressReader) readAddress(e *element) {
 	queues, subscriptions := e.all("anycast", "queue"), e.all("multicast", "queue")
 	anycast, multicast := e.peek("anycast") != nil, e.peek("multicast") != nil
-	kind := admin.KindTopic
+	kind := adminapi.KindTopic
 	if anycast && (len(queues) > 0 || len(subscriptions) == 0) {
-		kind = admin.KindQueue
+		kind = adminapi.KindQueue
 	}
 	old, name := a.declare(e, a.r.required(e, "name"), kind)
 	switch {
@@ -91,7 +91,7 @@ func (a addressReader) readAddress(e *element) {
 	case !anycast && !multicast:
 		a.r.note(Changed, e, "it has no routing type; it became a topic")
 	}
-	if kind == admin.KindQueue && len(queues) == 0 {
+	if kind == adminapi.KindQueue && len(queues) == 0 {
 		old.queues = []*element{nil}
 	}
 	for _, queue := range queues {
@@ -99,7 +99,7 @@ func (a addressReader) readAddress(e *element) {
 		a.bind(old, name, queue, true)
 	}
 	for _, subscription := range subscriptions {
-		if name != "" && kind != admin.KindTopic {
+		if name != "" && kind != adminapi.KindTopic {
 			old.queues = append(old.queues, &element{})
 			a.r.leaveOut(Unsupported, subscription, "a queue cannot have subscriptions; publish to a topic with another name")
 		} else {
@@ -112,10 +112,10 @@ func (a addressReader) readAddress(e *element) {
 func (a addressReader) readCoreQueue(e *element) {
 	oldName := a.r.required(e, "address")
 	anycast := strings.EqualFold(a.r.text(e.take("routing-type")), "ANYCAST")
-	kind := admin.KindTopic
+	kind := adminapi.KindTopic
 	if name, routing := command.CutPrefix(oldName); anycast ||
-		(routing != command.Multicast && a.names.declared.kind(name) == admin.KindQueue) {
-		kind = admin.KindQueue
+		(routing != command.Multicast && a.names.declared.kind(name) == adminapi.KindQueue) {
+		kind = adminapi.KindQueue
 	}
 	old, name := a.declare(e, oldName, kind)
 	if anycast {

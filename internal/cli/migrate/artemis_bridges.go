@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -54,9 +54,9 @@ func readBridges(r *report, config *element, names *artemisNames, file *definiti
 			continue
 		}
 		if file.Bridges == nil {
-			file.Bridges = map[string]admin.BridgeSpec{}
+			file.Bridges = map[string]adminapi.BridgeSpec{}
 		}
-		file.Bridges[name] = admin.ShowBridge(&put.Bridge)
+		file.Bridges[name] = adminapi.ShowBridge(&put.Bridge)
 		r.note(Changed, e, "it speaks AMQP 1.0, which the other broker's port must accept")
 		if to := put.Bridge.To; !to.Topic {
 			r.note(Manual, e, "if %q is a topic, and its broker is not OncemQ yet, write it as topic://%[1]s in the file",
@@ -75,7 +75,7 @@ func readBridges(r *report, config *element, names *artemisNames, file *definiti
 }
 
 // readBridge returns a bridge's configuration, or why it has no equivalent.
-func readBridge(r *report, config *element, names *artemisNames, e *element) (spec admin.BridgeSpec, why string) {
+func readBridge(r *report, config *element, names *artemisNames, e *element) (spec adminapi.BridgeSpec, why string) {
 	spec.From, _ = command.CutPrefix(r.text(e.take("queue-name")))
 	spec.User = r.text(e.take("user"))
 	spec.AwaitTarget = true // as a core bridge does; only the other broker's files say what kind of address that is
@@ -92,7 +92,7 @@ func readBridge(r *report, config *element, names *artemisNames, e *element) (sp
 	routing := strings.ToUpper(cmp.Or(r.text(e.take("routing-type")), "PASS"))
 	address = cmp.Or(r.text(e.take("forwarding-address")), address)
 	_, prefix := command.CutPrefix(address)
-	staysMulticast := routing == "PASS" && names.declared.kind(own) == admin.KindTopic && prefix != command.Anycast
+	staysMulticast := routing == "PASS" && names.declared.kind(own) == adminapi.KindTopic && prefix != command.Anycast
 	if routing == "MULTICAST" || staysMulticast {
 		address = "topic://" + address
 	}

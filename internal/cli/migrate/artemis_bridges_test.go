@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -28,7 +28,7 @@ func TestCoreBridgesAreTranslatedWithoutTheirPasswords(t *testing.T) {
 			<bridge name="typo"><queue-name>ordres</queue-name>` + static + `</bridge>
 		</bridges>`))
 	testkit.Must(t, err)
-	want := map[string]admin.BridgeSpec{
+	want := map[string]adminapi.BridgeSpec{
 		"to-eu": {
 			From: "orders", To: "amqps://eu1:61617,eu2:61617/in", Selector: "JMSPriority > 3", User: "link",
 			AwaitTarget: true,

@@ -6,19 +6,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // divert is one source and one target of a divert element, or the way from an address to a bound queue.
 type divert struct {
-	admin.RouteSpec
+	adminapi.RouteSpec
 	e    *element
 	name string
 }
 
 // routedKinds has the kind of address that each routing type of a divert reaches. Read only.
-var routedKinds = map[string]string{"ANYCAST": admin.KindQueue, "MULTICAST": admin.KindTopic, "PASS": "", "STRIP": ""}
+var routedKinds = map[string]string{"ANYCAST": adminapi.KindQueue, "MULTICAST": adminapi.KindTopic, "PASS": "", "STRIP": ""}
 
 // readDiverts declares the addresses that only diverts name.
 func (rt *router) readDiverts(config *element) (all []divert) {
@@ -100,7 +100,7 @@ func (rt *router) sources(e *element) (names []string) {
 	address := rt.r.required(e, "address")
 	match := rt.names.syntax.parse(e, address, nil)
 	if match.expression == nil {
-		kind := admin.KindQueue
+		kind := adminapi.KindQueue
 		if !rt.receivers[address] {
 			kind = rt.settings.defaultKind(address)
 		}
@@ -133,15 +133,15 @@ func (rt *router) end(e *element, oldName, kind string) string {
 		rt.r.note(Unsupported, e, "%q is a queue of another address, and a divert does not see queues", oldName)
 		return ""
 	case routing == command.Multicast:
-		kind = admin.KindTopic
+		kind = adminapi.KindTopic
 	case routing == command.Anycast || kind == "":
-		kind = admin.KindQueue
+		kind = adminapi.KindQueue
 	}
 	old, name := rt.declare(e, oldName, kind)
 	old.queues, old.guessed = []*element{nil}, true
 	switch {
 	case name == "":
-	case kind == admin.KindTopic:
+	case kind == adminapi.KindTopic:
 		rt.r.note(Changed, e, "%q is not declared; it became a topic, which stores nothing without a subscription and "+
 			"refuses the clients of a queue; if it was a queue, add --queue %s", oldName, shellWord(oldName))
 	default:

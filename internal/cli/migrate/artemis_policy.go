@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -109,7 +109,7 @@ func (pr *policyReader) target(e *element, fallback, shown string) string {
 	case name == "":
 	case pr.names.onlyQueue[name] != "": // these messages pass no routes
 		return pr.names.onlyQueue[name]
-	case pr.names.declared.kind(name) == admin.KindTopic || routing == command.Multicast:
+	case pr.names.declared.kind(name) == adminapi.KindTopic || routing == command.Multicast:
 		pr.r.note(Unsupported, e, "%q is a topic, and only a queue can take these messages; they go to %s", name, shown)
 		return fallback
 	case checkAddress(name) != nil || len(name) > command.MaxSettingText:

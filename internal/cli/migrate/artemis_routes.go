@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	corewire "github.com/oncemq/oncemq/internal/protocol/core"
 )
@@ -37,7 +37,7 @@ type router struct {
 // subscriptions names, and fails if one of them is missing.
 func readRoutes(
 	r *report, config *element, settings *addressSettings, subscriptions []string,
-) (map[string]admin.RouteSpec, error) {
+) (map[string]adminapi.RouteSpec, error) {
 	names := settings.reader.names
 	rt := router{addressReader: addressReader{r, names}, routeList: newRouteList(r), settings: settings}
 	rt.subscriptions = map[string]bool{}
@@ -92,16 +92,16 @@ func (rt *router) declareQueue(q *boundQueue) bool {
 	name := rt.r.required(q.e, "name")
 	_, listed := rt.subscriptions[name]
 	switch {
-	case listed && q.old.kind == admin.KindTopic:
+	case listed && q.old.kind == adminapi.KindTopic:
 		rt.subscriptions[name] = true
 		rt.r.note(Manual, q.e, "its subscriber creates it; to keep messages until then, run: %s",
 			subscribeCommand(q, subscriberArguments(name)))
 	case rt.names.declared.kind(q.name) == "" && checkAddress(q.name) == nil:
-		old := &oldAddress{name: q.old.name, kind: admin.KindQueue}
+		old := &oldAddress{name: q.old.name, kind: adminapi.KindQueue}
 		rt.names.declared.byName[q.name] = []*oldAddress{old}
 		rt.readQueue(old, q.e)
 		return true
-	case q.old.kind == admin.KindTopic:
+	case q.old.kind == adminapi.KindTopic:
 		rt.r.note(Manual, q.e, "no queue can have its name; for a subscription, run: %s",
 			subscribeCommand(q, shellWord(name)))
 	default:
@@ -134,7 +134,7 @@ func (rt *router) hasOwnQueue(address string) bool {
 	for _, old := range rt.names.declared.byName[address] {
 		for _, e := range old.queues {
 			if name, _ := command.CutPrefix(rt.r.text(e.peek("name"))); (name == address || old.given) &&
-				old.kind == admin.KindQueue {
+				old.kind == adminapi.KindQueue {
 				return true
 			}
 		}
@@ -149,7 +149,7 @@ func (rt *router) feed(address string, queues []*boundQueue, diverts []divert) (
 	if len(fed) == 1 && fed[0].selector == "" && !keeps {
 		rt.names.onlyQueue[address] = fed[0].name
 	}
-	if old := queues[0].old; old.kind == admin.KindQueue && !keeps && rt.settings.createsQueues(old.name) {
+	if old := queues[0].old; old.kind == adminapi.KindQueue && !keeps && rt.settings.createsQueues(old.name) {
 		rt.r.note(Changed, fed[0].e, "clients no longer create a queue %q that takes turns with it; if the old broker has "+
 			"one, bridge it to %q too", address, fed[0].name)
 	}
@@ -158,7 +158,7 @@ func (rt *router) feed(address string, queues []*boundQueue, diverts []divert) (
 			all = append(all, rt.repeatDiverts(q, diverts)...)
 			continue
 		}
-		spec := admin.RouteSpec{From: address, To: q.name, Selector: q.selector, Copy: true}
+		spec := adminapi.RouteSpec{From: address, To: q.name, Selector: q.selector, Copy: true}
 		all = append(all, divert{RouteSpec: spec, e: q.e, name: q.name})
 		if !keeps {
 			rt.names.queueOf[q.name] = address
@@ -197,7 +197,7 @@ func (rt *router) reportFed(q *boundQueue, hasSiblings, diverted bool) {
 			"other queues of the address", q.address, q.name)
 	}
 	switch {
-	case q.old.kind == admin.KindTopic:
+	case q.old.kind == adminapi.KindTopic:
 		rt.r.note(Changed, q.e, "a durable subscriber that reads it cannot unsubscribe or change its selector; if it "+
 			"must, add --subscription %s", shellWord(rt.r.required(q.e, "name")))
 		if selective {
@@ -239,7 +239,7 @@ func (rt *router) withoutTurns(address string, queues []*boundQueue, hasOwn bool
 // storesNothing reports whether an address that is now a queue kept no message under its own name.
 func (rt *router) storesNothing(address string, hasBoundQueues bool) bool {
 	old := rt.names.declared.byName[address][0]
-	return old.kind == admin.KindQueue && !rt.hasOwnQueue(address) &&
+	return old.kind == adminapi.KindQueue && !rt.hasOwnQueue(address) &&
 		(hasBoundQueues || (!old.guessed && !rt.settings.createsQueues(old.name)))
 }
 
@@ -266,7 +266,7 @@ func (rt *router) write(all []divert, bound map[string][]*boundQueue) {
 				rt.r.note(Changed, first, "%q had no queue, so it stores nothing and refuses consumers; it takes sends over "+
 					"every protocol", address)
 			}
-		case old.kind == admin.KindQueue && !old.guessed && !rt.hasOwnQueue(address):
+		case old.kind == adminapi.KindQueue && !old.guessed && !rt.hasOwnQueue(address):
 			rt.r.note(Changed, first, "%q keeps what no route moves, as it did once a client had created its queue; if "+
 				"nobody reads it, set auto-create-queues to false for it and translate again, or it fills up", address)
 		}
@@ -325,7 +325,7 @@ func (rt *router) passOn(address string, routes []*divert) (hub string) {
 func (rt *router) addHub(e *element, address string) string {
 	declared := rt.names.declared.byName
 	hub := unusedName("routes-of-"+strings.ReplaceAll(address, ".", "-"), declared)
-	declared[hub] = []*oldAddress{{name: declared[address][0].name, kind: admin.KindTopic, queues: []*element{{}}}}
-	rt.add(e, hub, admin.RouteSpec{From: address, To: hub})
+	declared[hub] = []*oldAddress{{name: declared[address][0].name, kind: adminapi.KindTopic, queues: []*element{{}}}}
+	rt.add(e, hub, adminapi.RouteSpec{From: address, To: hub})
 	return hub
 }

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 	"github.com/oncemq/oncemq/internal/input"
@@ -147,7 +147,7 @@ func (s *securitySettings) permissions(name string) (all []ruling) {
 			if queue != nil {
 				queueName = queue.label()
 			}
-			if x := s.perQueue[address.name][queueName]; x != nil && address.kind != admin.KindTopic {
+			if x := s.perQueue[address.name][queueName]; x != nil && address.kind != adminapi.KindTopic {
 				rules = append(rules, x)
 			}
 		}
@@ -160,7 +160,7 @@ func (s *securitySettings) permissions(name string) (all []ruling) {
 					together: func(roles []string) command.Permission { return s.together(x, address, roles) },
 				}
 			}
-			if address.kind != admin.KindQueue {
+			if address.kind != adminapi.KindQueue {
 				answer.lacked = func(role string) []string { return s.lacked(x, role, name) }
 			}
 			all = append(all, answer)
@@ -177,7 +177,7 @@ func (s *securitySettings) together(x *rule, address *oldAddress, roles []string
 			all |= permission
 		}
 	}
-	if address.kind == admin.KindTopic && !s.reachesAll(x, address, roles...) {
+	if address.kind == adminapi.KindTopic && !s.reachesAll(x, address, roles...) {
 		all &^= command.PermConsume
 	}
 	return all
@@ -193,7 +193,7 @@ func (s *securitySettings) reachesAll(x *rule, topic *oldAddress, roles ...strin
 // confined returns and reports the roles that x lets consume from a declared topic, but that could neither create a
 // queue there nor read one without a filter.
 func (s *securitySettings) confined(x *rule, address *oldAddress, name string) map[string]bool {
-	if address.kind != admin.KindTopic {
+	if address.kind != adminapi.KindTopic {
 		return nil
 	}
 	roles := map[string]bool{}

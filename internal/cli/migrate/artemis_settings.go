@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -98,7 +98,7 @@ func (s *addressSettings) policies(name string) (all []policy) {
 		}
 		all[i][command.QueueOf] = value{text: names.queueOf[name]}
 		all[i].setFlag(command.SendOnly, nil, names.sendOnly[name])
-		if key := p[command.LastValueKey]; key.text != "" && names.declared.kind(name) == admin.KindTopic {
+		if key := p[command.LastValueKey]; key.text != "" && names.declared.kind(name) == adminapi.KindTopic {
 			s.reader.r.note(Changed, key.from, "topics keep every message, not only the last values")
 		}
 	}
@@ -174,7 +174,7 @@ func (s *addressSettings) createsQueues(address string) bool {
 
 // defaultKind returns the kind that Artemis gave to a new address if the client named none.
 func (s *addressSettings) defaultKind(address string) string {
-	kind := admin.KindTopic
+	kind := adminapi.KindTopic
 	for _, x := range s.settings {
 		if e := x.e.peek("default-address-routing-type"); e != nil && x.test(address) == always {
 			kind = cmp.Or(routedKinds[strings.ToUpper(s.reader.r.text(e))], kind)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -273,7 +273,7 @@ func TestSettingsThatNoPolicyCanHoldAreRefused(t *testing.T) {
 
 func TestTheFinalCheckRefusesAWiderGrant(t *testing.T) {
 	t.Parallel()
-	file := &definitions.File{Roles: map[string]admin.Access{"r": {Grants: map[string][]string{"#": {"send"}}}}}
+	file := &definitions.File{Roles: map[string]adminapi.Access{"r": {Grants: map[string][]string{"#": {"send"}}}}}
 	p := &probe{
 		witness: witness{name: "a"},
 		rulings: []ruling{{permissions: map[string]command.Permission{"r": command.PermView}}},

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
 // roles is the translation of the old broker's roles.
 type roles struct {
-	access map[string]admin.Access
+	access map[string]adminapi.Access
 	// names has the roles that represent each role of the old broker.
 	names map[string][]string
 	// joint has the sets of old roles that users have, by jointKey.
@@ -196,7 +196,7 @@ func (g *granter) reportGains(probes []*probe, role string) {
 
 // roles names the roles, and splits those that have too many grants.
 func (g *granter) roles() roles {
-	all := roles{access: map[string]admin.Access{}, names: map[string][]string{}}
+	all := roles{access: map[string]adminapi.Access{}, names: map[string][]string{}}
 	for _, old := range slices.Sorted(maps.Keys(g.grants)) {
 		if !canNameRole(old) {
 			g.r.note(Unsupported, g.first[old], "the name of the role %.60q is too long, or has control characters",
@@ -221,17 +221,17 @@ func canNameRole(name string) bool {
 }
 
 // addRoles adds as many roles to access as the grants need, and returns their names, which begin with stem.
-func (g *granter) addRoles(access map[string]admin.Access, stem string, grants []command.Grant) (names []string) {
+func (g *granter) addRoles(access map[string]adminapi.Access, stem string, grants []command.Grant) (names []string) {
 	for part := range slices.Chunk(grants, command.MaxGrants) {
 		name := g.freeName(stem, access)
-		access[name] = admin.ShowAccess(&command.Access{Grants: part})
+		access[name] = adminapi.ShowAccess(&command.Access{Grants: part})
 		names = append(names, name)
 	}
 	return names
 }
 
 // freeName returns old, with a number after it if the name is in use.
-func (g *granter) freeName(old string, used map[string]admin.Access) string {
+func (g *granter) freeName(old string, used map[string]adminapi.Access) string {
 	for name, n := old, 2; ; name, n = old+"-"+strconv.Itoa(n), n+1 {
 		if _, exists := used[name]; !exists && command.BuiltinRoles[name] == nil &&
 			(name == old || g.grants[name] == nil) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -21,7 +21,7 @@ type jointRole struct {
 func jointKey(old []string) string { return fmt.Sprintf("%q", old) }
 
 // jointRoles adds a role to access for each set of roles that a user has, if that needs further grants.
-func (g *granter) jointRoles(probes []*probe, u *users, access map[string]admin.Access) map[string]jointRole {
+func (g *granter) jointRoles(probes []*probe, u *users, access map[string]adminapi.Access) map[string]jointRole {
 	all := map[string]jointRole{}
 	for _, name := range slices.Sorted(maps.Keys(u.byName)) {
 		old := u.byName[name].sortedRoles()

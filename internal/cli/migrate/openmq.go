@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -22,7 +22,7 @@ const (
 )
 
 // kinds has the kinds of destinations, which Open MQ spells as OncemQ does. Read only.
-var kinds = []string{admin.KindQueue, admin.KindTopic}
+var kinds = []string{adminapi.KindQueue, adminapi.KindTopic}
 
 // OpenMQ translates the files of one broker: config.properties, the user file, accesscontrol.properties and the output
 // of "imqcmd query dst". Each is optional, and is recognised by its content. An error has one fault on each line.
@@ -137,7 +137,7 @@ func (o *openMQ) readConfiguration(file string) {
 			whenFull: o.config.take(prefix + "destination.limitBehavior"),
 			useDMQ:   o.config.take(prefix + "destination.useDMQ"),
 		}
-		if kind == admin.KindQueue {
+		if kind == adminapi.KindQueue {
 			d.consumers = o.config.take(prefix + "queue.maxNumActiveConsumers")
 		}
 		p, enabled := d.policy(o.r, policy{
@@ -163,7 +163,7 @@ func (o *openMQ) readConfiguration(file string) {
 // destination of the other kind, which the rule is not for.
 func (o *openMQ) declareNamed() {
 	if o.declared.byName[deadMessageQueue] == nil {
-		o.declared.declare(&element{}, deadMessageQueue, admin.KindQueue)
+		o.declared.declare(&element{}, deadMessageQueue, adminapi.KindQueue)
 	}
 	if o.access == nil || o.unrestricted != nil {
 		return
@@ -197,7 +197,7 @@ func (*openMQ) owns(name string) bool {
 }
 
 func (o *openMQ) oldAddresses(name string) []*oldAddress {
-	queue, topic := &oldAddress{name: name, kind: admin.KindQueue}, &oldAddress{name: name, kind: admin.KindTopic}
+	queue, topic := &oldAddress{name: name, kind: adminapi.KindQueue}, &oldAddress{name: name, kind: adminapi.KindTopic}
 	switch declared := o.declared.byName[name]; {
 	case declared != nil:
 		return declared
@@ -224,7 +224,7 @@ func (o *openMQ) policies(name string) (all []policy) {
 	for i, p := range all {
 		if o.declared.byName[name] != nil {
 			all[i] = maps.Clone(p) // it exists, so it follows what undeclared names do
-			all[i].setFlag(command.AutoCreate, nil, o.autoCreate[admin.KindQueue] && o.autoCreate[admin.KindTopic])
+			all[i].setFlag(command.AutoCreate, nil, o.autoCreate[adminapi.KindQueue] && o.autoCreate[adminapi.KindTopic])
 		} else if isDeadLetterQueue(name) {
 			all[i] = p.forDeadLetters()
 		}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
@@ -56,7 +56,7 @@ type accessControl struct {
 func readAccessControl(r *report, file, text string) (*accessControl, error) {
 	a := &accessControl{
 		file: file, lists: map[string][]string{}, rules: &element{name: "access control", file: file, line: 1},
-		destinations: map[string]map[string]*destinationRule{admin.KindQueue: {}, admin.KindTopic: {}},
+		destinations: map[string]map[string]*destinationRule{adminapi.KindQueue: {}, adminapi.KindTopic: {}},
 		principals:   map[string]map[string]*element{"user": {}, "group": {}},
 	}
 	a.lines = map[string]*element{}
@@ -104,7 +104,7 @@ func (a *accessControl) add(r *report, from *element, p entry, kind, name, princ
 		if pattern.HasWildcard(x.pattern) {
 			x.pattern = ""
 		}
-	case kind == admin.KindQueue:
+	case kind == adminapi.KindQueue:
 		r.leaveOut(Unneeded, from, "it had no effect, because only topics have wildcards")
 		return
 	case !topicWildcard.MatchString(name):
@@ -200,7 +200,7 @@ func (a *accessControl) permissions(who account, old *oldAddress) (permissions c
 	operations := map[command.Permission]string{
 		command.PermSend: "produce", command.PermConsume: "consume", command.PermBrowse: "browse",
 	}
-	if old.kind == admin.KindTopic {
+	if old.kind == adminapi.KindTopic {
 		operations[command.PermBrowse] = "consume"
 	}
 	for permission, operation := range operations {

@@ -3,7 +3,7 @@ package migrate
 import (
 	"maps"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
@@ -30,9 +30,9 @@ func (l policyList) effective(name string) policy {
 }
 
 // writePolicies gives each probe's pattern the settings in which the probe differs from what it would inherit.
-func writePolicies(r *report, probes []*probe) map[string]admin.Settings {
+func writePolicies(r *report, probes []*probe) map[string]adminapi.Settings {
 	var list policyList
-	all := map[string]admin.Settings{}
+	all := map[string]adminapi.Settings{}
 	reported := map[*element]bool{}
 	for _, p := range probes {
 		if p.temporary() || len(list) > maxPolicies {
@@ -42,9 +42,9 @@ func writePolicies(r *report, probes []*probe) map[string]admin.Settings {
 		reportGivenUp(r, p, wanted, reported)
 		if own := difference(wanted, list.effective(p.name)); len(own) > 0 && canName(p.pattern) {
 			list = append(list, patternPolicy{p.pattern, own})
-			all[p.pattern] = admin.Settings{}
+			all[p.pattern] = adminapi.Settings{}
 			for s, v := range own {
-				all[p.pattern][s.Info().Name] = admin.ShowSetting(&command.PolicyValue{
+				all[p.pattern][s.Info().Name] = adminapi.ShowSetting(&command.PolicyValue{
 					Setting: s, Number: v.number, Text: v.text,
 				})
 			}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
@@ -17,12 +17,12 @@ const maxRouteStem = 90
 // routeList collects routes that a node accepts together.
 type routeList struct {
 	report *report
-	specs  map[string]admin.RouteSpec
+	specs  map[string]adminapi.RouteSpec
 	routes []command.Route
 }
 
 func newRouteList(r *report) *routeList {
-	return &routeList{report: r, specs: map[string]admin.RouteSpec{}}
+	return &routeList{report: r, specs: map[string]adminapi.RouteSpec{}}
 }
 
 // unusedName returns a name for a route that is like text, and is not a key of used.
@@ -39,7 +39,7 @@ func unusedName[T any](text string, used map[string]T) string {
 }
 
 // add writes a route for e, or reports why a node would refuse it.
-func (l *routeList) add(e *element, name string, spec admin.RouteSpec) bool {
+func (l *routeList) add(e *element, name string, spec adminapi.RouteSpec) bool {
 	name = unusedName(name, l.specs)
 	route := spec.Named(name)
 	_, err := spec.Parse(name)

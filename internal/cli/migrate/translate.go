@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -85,7 +85,7 @@ func translateBroker(r *report, old oldBroker, declared *addresses, users *users
 	management := old.management()
 	roles := writeRoles(r, probes, management, users)
 	file := &definitions.File{
-		Queues: declared.names(admin.KindQueue), Topics: declared.names(admin.KindTopic),
+		Queues: declared.names(adminapi.KindQueue), Topics: declared.names(adminapi.KindTopic),
 		Policies: writePolicies(r, probes), Roles: roles.access, Users: users.finish(roles),
 	}
 	return &Result{Definitions: file, Checked: len(probes), roles: roles.names},
@@ -104,7 +104,7 @@ func ask(old oldBroker, declared *addresses) ([]*probe, error) {
 		return declared.byName[w.name] != nil || slices.Contains(temporary, w.name) || old.owns(w.name) ||
 			routing != command.AnyRouting || strings.HasPrefix(w.name, "$")
 	})
-	exact := slices.Concat(temporary, declared.names(admin.KindQueue), declared.names(admin.KindTopic))
+	exact := slices.Concat(temporary, declared.names(adminapi.KindQueue), declared.names(adminapi.KindTopic))
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(exact))) {
 		all = append(all, witness{pattern: name, name: name})
 	}
@@ -120,6 +120,6 @@ func ask(old oldBroker, declared *addresses) ([]*probe, error) {
 
 // canName reports whether a policy or grant can have this pattern.
 func canName(p string) bool {
-	_, err := admin.ParsePolicy(p, nil)
+	_, err := adminapi.ParsePolicy(p, nil)
 	return err == nil
 }

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -26,7 +26,7 @@ type user struct {
 	// spelling is the name in the files, before it was prepared.
 	spelling string
 	roles    []string
-	limits   admin.Limits
+	limits   adminapi.Limits
 }
 
 func (x *user) sortedRoles() []string { return slices.Compact(slices.Sorted(slices.Values(x.roles))) }
@@ -132,11 +132,11 @@ func (u *users) limit(e *element) uint32 {
 }
 
 // finish returns the users with the roles that represent their old ones.
-func (u *users) finish(roles roles) map[string]admin.Access {
-	all := map[string]admin.Access{}
+func (u *users) finish(roles roles) map[string]adminapi.Access {
+	all := map[string]adminapi.Access{}
 	for _, name := range slices.Sorted(maps.Keys(u.byName)) {
 		x := u.byName[name]
-		access := admin.Access{Limits: x.limits}
+		access := adminapi.Access{Limits: x.limits}
 		for _, old := range x.sortedRoles() {
 			access.Roles = append(access.Roles, roles.names[old]...)
 			if roles.names[old] == nil {

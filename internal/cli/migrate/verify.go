@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
@@ -71,7 +71,7 @@ func verifyRole(file *definitions.File, role jointRole, probes []*probe, managem
 func verifyPolicies(file *definitions.File, probes []*probe) error {
 	var list policyList
 	for _, text := range slices.SortedFunc(maps.Keys(file.Policies), pattern.Compare) {
-		values, err := admin.ParsePolicy(text, file.Policies[text])
+		values, err := adminapi.ParsePolicy(text, file.Policies[text])
 		if err != nil {
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/test/bench/interleave"
@@ -102,8 +102,8 @@ func (r historyRig) wantRecords(count int) {
 
 // usage returns that of the first node after a garbage collection.
 func (r historyRig) usage() (u bench.Usage) {
-	api := admin.Client{Addr: r.Nodes[0].Admin}
-	r.Check(api.Call(r.b.Context(), http.MethodGet, admin.Path("bench", "usage")+"?gc=1", nil, &u))
+	api := adminapi.Client{Addr: r.Nodes[0].Admin}
+	r.Check(api.Call(r.b.Context(), http.MethodGet, adminapi.Path("bench", "usage")+"?gc=1", nil, &u))
 	return u
 }
 

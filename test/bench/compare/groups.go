@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
@@ -15,7 +15,7 @@ const groups = 1000
 func (t *trial) circulateInGroups() bench.Result {
 	leader := t.broker.(*cluster).leader()
 	policy := map[string]any{"groups": "serial"}
-	check(admin.Call(t.ctx, leader.Admin, http.MethodPut, admin.Path("policies", t.Queue), policy, nil))
+	check(adminapi.Call(t.ctx, leader.Admin, http.MethodPut, adminapi.Path("policies", t.Queue), policy, nil))
 	filler := t.dial().(*ourClient)
 	for range t.Sessions + 1 {
 		check(filler.session.InTx(t.ctx, func(tx *oncemq.Tx) (err error) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/bench"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 )
@@ -55,7 +55,7 @@ func (c *cluster) create(string) []string     { return strings.Split(c.URLs(c.le
 
 func (c *cluster) remove(queue string) {
 	for _, name := range []string{queue, queue + ".to"} {
-		if err := admin.Call(ctx, c.leader().Admin, http.MethodDelete, admin.Path("queues", name), nil, nil); admin.StatusOf(err) != http.StatusNotFound {
+		if err := adminapi.Call(ctx, c.leader().Admin, http.MethodDelete, adminapi.Path("queues", name), nil, nil); adminapi.StatusOf(err) != http.StatusNotFound {
 			check(err)
 		}
 	}

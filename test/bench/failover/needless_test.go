@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/bench"
 )
 
@@ -25,8 +25,8 @@ func BenchmarkNeedlessFailovers(b *testing.B) {
 	connections := s.connections()
 	report := func(situation string) {
 		open := s.connections()
-		kept := slices.DeleteFunc(slices.Clone(connections), func(c admin.Connection) bool {
-			return !slices.ContainsFunc(open, func(other admin.Connection) bool { return other.ID == c.ID })
+		kept := slices.DeleteFunc(slices.Clone(connections), func(c adminapi.Connection) bool {
+			return !slices.ContainsFunc(open, func(other adminapi.Connection) bool { return other.ID == c.ID })
 		})
 		b.Logf("%s: %d of %d connections were left", situation, len(connections)-len(kept), len(connections))
 		connections = kept

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/harness/clients"
@@ -71,9 +71,9 @@ func startSecured(tb testing.TB) *site {
 }
 
 // connections returns all connections of the cluster.
-func (s *site) connections() []admin.Connection {
-	var page struct{ Connections []admin.Connection }
-	s.Check(admin.Call(s.tb.Context(), s.Leader().Admin, http.MethodGet, "/api/v1/connections?limit=1000", nil, &page))
+func (s *site) connections() []adminapi.Connection {
+	var page struct{ Connections []adminapi.Connection }
+	s.Check(adminapi.Call(s.tb.Context(), s.Leader().Admin, http.MethodGet, "/api/v1/connections?limit=1000", nil, &page))
 	return page.Connections
 }
 

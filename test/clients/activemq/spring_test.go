@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -108,11 +108,11 @@ func closeConnectionsAtWork(t *testing.T, c *cluster.Cluster) {
 	orders, err := session.Sender(ctx, "orders")
 	c.Check(err)
 	for round := range rounds {
-		var listener admin.Connection
+		var listener adminapi.Connection
 		c.Await("each thread has a consumer", func() bool {
-			var list struct{ Connections []admin.Connection }
-			c.Check(admin.Call(ctx, node.Admin, http.MethodGet, "/api/v1/connections", nil, &list))
-			listener = slices.MaxFunc(list.Connections, func(a, b admin.Connection) int { return a.Consumers - b.Consumers })
+			var list struct{ Connections []adminapi.Connection }
+			c.Check(adminapi.Call(ctx, node.Admin, http.MethodGet, "/api/v1/connections", nil, &list))
+			listener = slices.MaxFunc(list.Connections, func(a, b adminapi.Connection) int { return a.Consumers - b.Consumers })
 			return listener.Consumers == threads
 		})
 		for n := round * batch; n < (round+1)*batch; n++ {
@@ -123,7 +123,7 @@ func closeConnectionsAtWork(t *testing.T, c *cluster.Cluster) {
 			q, _, _ := node.Queue(ctx, "receipts") // a failure counts as no progress
 			return int(q.Depth) > round*batch+threads
 		})
-		c.Check(admin.Call(ctx, node.Admin, http.MethodDelete, fmt.Sprint("/api/v1/connections/", listener.ID), nil, nil))
+		c.Check(adminapi.Call(ctx, node.Admin, http.MethodDelete, fmt.Sprint("/api/v1/connections/", listener.ID), nil, nil))
 		node.AwaitDepth("orders", 0)
 	}
 	receipts, _, err := node.Queue(ctx, "receipts")

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
@@ -21,7 +21,7 @@ func check(t *testing.T, err error) {
 
 func deleteQueue(t *testing.T, queue string) {
 	t.Helper()
-	check(t, admin.Call(t.Context(), adminAddress, http.MethodDelete, "/api/v1/queues/"+url.PathEscape(queue), nil, nil))
+	check(t, adminapi.Call(t.Context(), adminAddress, http.MethodDelete, "/api/v1/queues/"+url.PathEscape(queue), nil, nil))
 }
 
 // Row 39.
@@ -54,13 +54,13 @@ func TestGoSenderOutlivesItsQueue(t *testing.T) {
 	}
 	wantQueue(t, q, "1", "2")
 
-	policy(t, q, admin.Settings{"auto-create": false})
+	policy(t, q, adminapi.Settings{"auto-create": false})
 	deleteQueue(t, q)
 	err = out.Send(ctx, &oncemq.Message{Value: "refused"})
 	if no, ok := errors.AsType[*oncemq.Error](err); !ok || no.Condition != "amqp:not-found" {
 		t.Fatalf("got %v, want amqp:not-found", err)
 	}
-	policy(t, q, admin.Settings{"auto-create": true})
+	policy(t, q, adminapi.Settings{"auto-create": true})
 	check(t, out.Send(ctx, &oncemq.Message{Value: "3"}))
 	wantQueue(t, q, "3")
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
@@ -83,7 +83,7 @@ func TestGroupHasOneConsumerAtATime(t *testing.T) {
 // Row 56.
 func TestExclusiveQueueHasOneConsumerAtATime(t *testing.T) {
 	q := queueName(t)
-	policy(t, q, admin.Settings{"exclusive": true})
+	policy(t, q, adminapi.Settings{"exclusive": true})
 	var peers []*peer
 	var links []*link
 	for range 3 {

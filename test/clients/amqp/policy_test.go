@@ -7,16 +7,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // policy sets a queue's policy through the admin API.
-func policy(t *testing.T, queue string, settings admin.Settings) {
+func policy(t *testing.T, queue string, settings adminapi.Settings) {
 	t.Helper()
 	path := "/api/v1/policies/" + url.PathEscape(queue)
-	if err := admin.Call(t.Context(), adminAddress, http.MethodPut, path, settings, nil); err != nil {
+	if err := adminapi.Call(t.Context(), adminAddress, http.MethodPut, path, settings, nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -27,7 +27,7 @@ func policy(t *testing.T, queue string, settings admin.Settings) {
 // Row 59.
 func TestFullQueueRefusesSends(t *testing.T) {
 	q := queueName(t)
-	policy(t, q, admin.Settings{"max-messages": 1})
+	policy(t, q, adminapi.Settings{"max-messages": 1})
 	p := open(t)
 	s := p.begin()
 	l := s.sender(q)
@@ -45,7 +45,7 @@ func TestFullQueueRefusesSends(t *testing.T) {
 // Row 59.
 func TestFullQueueWithHoldPolicyWithholdsCredit(t *testing.T) {
 	q := queueName(t)
-	policy(t, q, admin.Settings{"max-messages": 3, "when-full": "hold"})
+	policy(t, q, adminapi.Settings{"max-messages": 3, "when-full": "hold"})
 	p := open(t)
 	l := p.begin().sender(q)
 	for _, s := range []string{"1", "2", "3"} {
@@ -67,7 +67,7 @@ func TestFullQueueWithHoldPolicyWithholdsCredit(t *testing.T) {
 // Row 52.
 func TestExpiredMessageMovesToExpiryAddress(t *testing.T) {
 	q := queueName(t)
-	policy(t, q, admin.Settings{"expiry-address": q + ".old", "default-ttl": 20})
+	policy(t, q, adminapi.Settings{"expiry-address": q + ".old", "default-ttl": 20})
 	put(t, q, "x")
 	m := awaitTexts(t, q+".old", "x")[0]
 	notes := string(m.sections().MessageAnnotations)
@@ -83,7 +83,7 @@ func TestExpiredMessageMovesToExpiryAddress(t *testing.T) {
 // Row 67.
 func TestRepeatedFailuresMakeADeadLetter(t *testing.T) {
 	q := queueName(t)
-	policy(t, q, admin.Settings{"max-failures": 2, "dead-letter-address": q + ".dead", "redelivery-delay": 50})
+	policy(t, q, adminapi.Settings{"max-failures": 2, "dead-letter-address": q + ".dead", "redelivery-delay": 50})
 	put(t, q, "bad", "good")
 	p := open(t)
 	s := p.begin()
@@ -106,12 +106,12 @@ func TestRepeatedFailuresMakeADeadLetter(t *testing.T) {
 // Row 26.
 func TestUnknownAddressIsNotFoundWithoutAutoCreate(t *testing.T) {
 	q := queueName(t)
-	policy(t, q, admin.Settings{"auto-create": false})
+	policy(t, q, adminapi.Settings{"auto-create": false})
 	p := open(t)
 	s := p.begin()
 	s.refused(senderAttach(q), amqp.ErrCondNotFound)
 	s.refused(receiverAttach(q), amqp.ErrCondNotFound)
-	if err := admin.Call(t.Context(), adminAddress, http.MethodPut, "/api/v1/queues/"+url.PathEscape(q), nil, nil); err != nil {
+	if err := adminapi.Call(t.Context(), adminAddress, http.MethodPut, "/api/v1/queues/"+url.PathEscape(q), nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	l := s.sender(q)
@@ -144,7 +144,7 @@ func TestDuplicateIDsWorkInTransactions(t *testing.T) {
 	k.commit(tx)
 	wantQueue(t, q, "first", "b", "plain")
 
-	policy(t, q, admin.Settings{"on-duplicate": "reject"})
+	policy(t, q, adminapi.Settings{"on-duplicate": "reject"})
 	l.wantRejected(l.send(once("a", "again")), amqp.ErrCondPreconditionFailed)
 	tx = k.declare()
 	l.want(l.send(once("c", "c"), in(tx)), &amqp.TransactionalState{})
@@ -152,12 +152,12 @@ func TestDuplicateIDsWorkInTransactions(t *testing.T) {
 	k.wantRejected(k.sendDischarge(tx, false), amqp.ErrCondTransactionRollback)
 	wantQueue(t, q)
 
-	var d admin.DuplicateIDs
+	var d adminapi.DuplicateIDs
 	path := "/api/v1/queues/" + url.PathEscape(q) + "/duplicates"
-	if err := admin.Call(t.Context(), adminAddress, http.MethodGet, path+"?id=b", nil, &d); err != nil || d.IDs != 2 || d.Known == nil || !*d.Known || d.OnDuplicate != "reject" {
+	if err := adminapi.Call(t.Context(), adminAddress, http.MethodGet, path+"?id=b", nil, &d); err != nil || d.IDs != 2 || d.Known == nil || !*d.Known || d.OnDuplicate != "reject" {
 		t.Fatalf("%+v: %v", d, err)
 	}
-	if err := admin.Call(t.Context(), adminAddress, http.MethodDelete, path, nil, nil); err != nil {
+	if err := adminapi.Call(t.Context(), adminAddress, http.MethodDelete, path, nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	l.want(l.send(once("a", "after the reset")), &amqp.Accepted{})

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
@@ -116,7 +116,7 @@ func TestClientsWithoutSCRAMLogInFromATrustedNetwork(t *testing.T) {
 	t.Cleanup(func() { must(t, strict.Stop(syscall.SIGKILL)) })
 	cluster.CLI(t, addrs[1], "", "check", "ready", "--wait", testkit.Patience.String())
 	cluster.CLI(t, addrs[1], password, "user", "add", "mesh", "--role", "client", "--password-file", "-",
-		"--admin-token-file", filepath.Join(data, admin.TokenFile))
+		"--admin-token-file", filepath.Join(data, adminapi.TokenFile))
 	names := []string{"imqra-6.5.0", clients.NewestHornetQ, clients.NewestArtemis, clients.NewestActiveMQ, clients.Qpid}
 	eachClient(t, b, oneOr(names), func(_ *testing.T, s scope, client string) {
 		s.run(client, "AccessFeatures.failToLogIn", "address="+addrs[0], "user="+s.prefix)
@@ -159,7 +159,7 @@ func TestIdleConnectionsAreListedAndStayOpen(t *testing.T) {
 		"imq": "openmq", "hornetq": "core", "artemis": "core", "activemq": "openwire", "qpid": "amqp",
 	}
 	var cases []*javaCase
-	listed := map[string]admin.Connection{}
+	listed := map[string]adminapi.Connection{}
 	for _, client := range subjects() {
 		s := newScope(t, b)
 		cases = append(cases, s.start(client, "AccessFeatures.stayConnected").paused())

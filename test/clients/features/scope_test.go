@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
@@ -58,16 +58,16 @@ func addUser(t *testing.T, b *cluster.Cluster, name string, flags ...string) {
 }
 
 // connectionOf returns what "conn ls" shows of a client ID's connection, or the zero value.
-func connectionOf(t *testing.T, b *cluster.Cluster, clientID string) admin.Connection {
+func connectionOf(t *testing.T, b *cluster.Cluster, clientID string) adminapi.Connection {
 	t.Helper()
-	var list struct{ Connections []admin.Connection }
+	var list struct{ Connections []adminapi.Connection }
 	must(t, json.Unmarshal([]byte(cli(t, b, "conn", "ls", "--json")), &list))
 	for _, c := range list.Connections {
 		if c.Client == clientID {
 			return c
 		}
 	}
-	return admin.Connection{}
+	return adminapi.Connection{}
 }
 
 // scope is a set of names on a cluster that no other test uses. Cases with the same scope share their queues.

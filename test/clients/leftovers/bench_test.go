@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 var benchConnections = flag.Int("connections", 100_000, "how many connections each client makes in the benchmark")
@@ -44,7 +44,7 @@ func BenchmarkCleanConnections(b *testing.B) {
 
 // stateBytes returns the size of the replicated state, as it counts against the memory limit.
 func (b *broker) stateBytes() int64 {
-	var status admin.Status
-	b.Check(admin.Client{Addr: b.Nodes[0].Admin}.Call(b.t.Context(), "GET", admin.Path("status"), nil, &status))
+	var status adminapi.Status
+	b.Check(adminapi.Client{Addr: b.Nodes[0].Admin}.Call(b.t.Context(), "GET", adminapi.Path("status"), nil, &status))
 	return int64(status.Capacity.MemoryUsed)
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -41,14 +41,14 @@ func (b *broker) cli(v any, args ...string) {
 }
 
 // leftovers returns the list once the last connection has ended, because a session is a leftover only from then on.
-func (b *broker) leftovers() []admin.Leftovers {
+func (b *broker) leftovers() []adminapi.Leftovers {
 	b.t.Helper()
 	b.Await("the connections have ended", func() bool {
-		var list struct{ Connections []admin.Connection }
+		var list struct{ Connections []adminapi.Connection }
 		b.cli(&list, "conn", "ls")
 		return len(list.Connections) == 0
 	})
-	var list struct{ Leftovers []admin.Leftovers }
+	var list struct{ Leftovers []adminapi.Leftovers }
 	b.cli(&list, "leftover", "ls")
 	return list.Leftovers
 }
@@ -154,9 +154,9 @@ func TestOperatorRemovesWhatACrashedClientHasLeft(t *testing.T) {
 		idle, state string
 		removed     uint64
 	}{{"1h", "committed", 0}, {"0s", "expired", 1}} {
-		var result admin.RemovedLeftovers
+		var result adminapi.RemovedLeftovers
 		b.cli(&result, "leftover", "rm", left[0].User, "--idle", step.idle)
-		var outcome admin.Outcome
+		var outcome adminapi.Outcome
 		b.cli(&outcome, "tx", "show", id)
 		if result.Removed != step.removed || outcome.State != step.state {
 			t.Errorf("--idle %s removed %d, and the transaction is %s; want %+v", step.idle, result.Removed, outcome.State, step)

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -65,7 +65,7 @@ func moveLeader(t *testing.T, broker *cluster.Cluster, to *cluster.Node) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	broker.Await("the leader has moved", func() bool {
-		_ = admin.Call(ctx, to.Admin, http.MethodPost, "/api/v1/cluster/transfer", map[string]int{"to": to.ID}, nil)
+		_ = adminapi.Call(ctx, to.Admin, http.MethodPost, "/api/v1/cluster/transfer", map[string]int{"to": to.ID}, nil)
 		return knownLeader(to) == uint64(to.ID)
 	})
 }

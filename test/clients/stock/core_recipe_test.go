@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -60,11 +60,11 @@ func followRecipe(t *testing.T, client string, kills int) (failovers []time.Dura
 // nodeOfCoreClient returns the node of the cluster's only connection.
 func nodeOfCoreClient(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	t.Helper()
-	api := admin.Client{Addr: c.Leader().Admin}
-	var all []admin.Connection
+	api := adminapi.Client{Addr: c.Leader().Admin}
+	var all []adminapi.Connection
 	c.Await("the cluster has one connection", func() bool {
 		var err error
-		all, _, err = admin.List[admin.Connection](t.Context(), api, admin.Path("connections"), "connections", nil)
+		all, _, err = adminapi.List[adminapi.Connection](t.Context(), api, adminapi.Path("connections"), "connections", nil)
 		return err == nil && len(all) == 1
 	})
 	return c.Nodes[all[0].Node-1]

@@ -13,7 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -87,8 +87,8 @@ func TestBankSeesFiveCallsFromThreeLanguages(t *testing.T) {
 		})
 	}
 	until("all twelve handlers are attached", func() bool {
-		var q admin.Queue
-		err := admin.Call(b.ctx, b.Nodes[0].Admin, http.MethodGet, admin.Path("queues", "payouts"), nil, &q)
+		var q adminapi.Queue
+		err := adminapi.Call(b.ctx, b.Nodes[0].Admin, http.MethodGet, adminapi.Path("queues", "payouts"), nil, &q)
 		return err == nil && q.Consumers == 12
 	})
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -67,7 +67,7 @@ func (c *cell) setPolicy(pattern string, settings map[string]any) {
 	}
 	c.policies = append(c.policies, pattern)
 	c.t.Cleanup(func() {
-		check(admin.Call(c.ctx, c.Nodes[0].Admin, http.MethodDelete, "/api/v1/policies/"+pattern, nil, nil))
+		check(adminapi.Call(c.ctx, c.Nodes[0].Admin, http.MethodDelete, "/api/v1/policies/"+pattern, nil, nil))
 	})
 }
 
@@ -123,8 +123,8 @@ func (c *cell) owe(attempts ...attempt) *oncemq.Message {
 
 func (c *cell) route(from, to string) {
 	must(c.session.Sender(c.ctx, from)) // creates the queue
-	route := admin.RouteSpec{From: from, To: to}
-	check(admin.Call(c.ctx, c.Nodes[0].Admin, http.MethodPut, "/api/v1/routes/"+from, route, nil))
+	route := adminapi.RouteSpec{From: from, To: to}
+	check(adminapi.Call(c.ctx, c.Nodes[0].Admin, http.MethodPut, "/api/v1/routes/"+from, route, nil))
 }
 
 func (c *cell) dead() int { return c.depth("DLQ." + c.name) }

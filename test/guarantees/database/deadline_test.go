@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/manual"
 )
@@ -70,7 +70,7 @@ func TestOrderIsEitherPaidOrCancelledAndRefunded(t *testing.T) {
 		return func() bool { return db.count(fmt.Sprintf("orders WHERE id = '%s' AND state = '%s'", id, state)) == 1 }
 	}
 	pause := func(method string) {
-		check(admin.Call(b.ctx, b.Nodes[0].Admin, method, "/api/v1/queues/deadlines/pause", nil, nil))
+		check(adminapi.Call(b.ctx, b.Nodes[0].Admin, method, "/api/v1/queues/deadlines/pause", nil, nil))
 	}
 
 	s.placeWithDeadline(b.ctx, "waiting", 15*time.Minute)

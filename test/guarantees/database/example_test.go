@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -152,7 +152,7 @@ func (e *example) auditReplies(queue string) {
 
 func (e *example) setMaxFailures(n int) {
 	policy := map[string]any{"max-failures": n}
-	check(admin.Call(e.t.Context(), e.cluster.Leader().Admin, http.MethodPut, "/api/v1/policies/payments", policy, nil))
+	check(adminapi.Call(e.t.Context(), e.cluster.Leader().Admin, http.MethodPut, "/api/v1/policies/payments", policy, nil))
 }
 
 // outlastReadOnlyDatabase checks that a read-only database counts against no payment: one failure would be too many.

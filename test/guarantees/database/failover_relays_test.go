@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 )
@@ -230,7 +230,7 @@ func (c *relayCell) takeOverFrom(frozen relayProcess) {
 	other := c.startRelay()
 	c.awaitEmpty()
 	check(other.Kill())
-	check(admin.Call(c.b.ctx, c.b.Nodes[0].Admin, http.MethodDelete, admin.Path("queues", c.queue, "duplicates"),
+	check(adminapi.Call(c.b.ctx, c.b.Nodes[0].Admin, http.MethodDelete, adminapi.Path("queues", c.queue, "duplicates"),
 		nil, nil))
 	check(frozen.Signal(syscall.SIGCONT))
 }

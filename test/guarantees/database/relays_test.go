@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -100,7 +100,7 @@ func (s outboxSite) awaitRows(n int) {
 func (s outboxSite) awaitReport(what string, holds func(list string) bool) {
 	until("the broker knows of "+what, func() bool {
 		var answer struct{ Attention []struct{ Text string } }
-		check(admin.Call(s.b.ctx, s.b.Nodes[0].Admin, http.MethodGet, "/api/v1/attention", nil, &answer))
+		check(adminapi.Call(s.b.ctx, s.b.Nodes[0].Admin, http.MethodGet, "/api/v1/attention", nil, &answer))
 		return holds(fmt.Sprint(answer.Attention))
 	})
 }
@@ -112,7 +112,7 @@ func (s outboxSite) fill(queue, whenFull string) {
 }
 
 func (s outboxSite) dropPolicy(pattern string) {
-	check(admin.Call(s.b.ctx, s.b.Nodes[0].Admin, http.MethodDelete, "/api/v1/policies/"+pattern, nil, nil))
+	check(adminapi.Call(s.b.ctx, s.b.Nodes[0].Admin, http.MethodDelete, "/api/v1/policies/"+pattern, nil, nil))
 }
 
 // take consumes n messages.

@@ -21,7 +21,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncetest"
@@ -243,12 +243,12 @@ func (b *broker) receiver(queue string) *oncemq.Receiver {
 // addClient creates a user with the role client and the password "secret".
 func addClient(ctx context.Context, adminAddr, name string) {
 	path := "/api/v1/users/" + name
-	check(admin.Call(ctx, adminAddr, http.MethodPut, path, map[string]any{"password": "secret"}, nil))
-	check(admin.Call(ctx, adminAddr, http.MethodPut, path+"/access", map[string]any{"roles": []string{"client"}}, nil))
+	check(adminapi.Call(ctx, adminAddr, http.MethodPut, path, map[string]any{"password": "secret"}, nil))
+	check(adminapi.Call(ctx, adminAddr, http.MethodPut, path+"/access", map[string]any{"roles": []string{"client"}}, nil))
 }
 
 func (b *broker) setPolicy(pattern string, settings map[string]any) {
-	check(admin.Call(b.ctx, b.Nodes[0].Admin, http.MethodPut, "/api/v1/policies/"+pattern, settings, nil))
+	check(adminapi.Call(b.ctx, b.Nodes[0].Admin, http.MethodPut, "/api/v1/policies/"+pattern, settings, nil))
 }
 
 func (b *broker) depth(queue string) int { return must(b.Depth(b.ctx, queue)) }

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -115,8 +115,8 @@ func (s pageShop) order(n int) {
 // listener waits until the broker lists a connection with all the listener's threads, and returns its ID.
 func (s pageShop) listener() (id string) {
 	s.until("the broker lists 16 consumers", func() bool {
-		var list struct{ Connections []admin.Connection }
-		if admin.Call(s.t.Context(), s.cluster.Leader().Admin, http.MethodGet, "/api/v1/connections", nil, &list) != nil {
+		var list struct{ Connections []adminapi.Connection }
+		if adminapi.Call(s.t.Context(), s.cluster.Leader().Admin, http.MethodGet, "/api/v1/connections", nil, &list) != nil {
 			return false
 		}
 		for _, c := range list.Connections {
@@ -133,7 +133,7 @@ func (s pageShop) listener() (id string) {
 func (s pageShop) closeListener() {
 	s.until("the listener's connection is closed", func() bool {
 		path := "/api/v1/connections/" + s.listener()
-		return admin.Call(s.t.Context(), s.cluster.Leader().Admin, http.MethodDelete, path, nil, nil) == nil
+		return adminapi.Call(s.t.Context(), s.cluster.Leader().Admin, http.MethodDelete, path, nil, nil) == nil
 	})
 }
 

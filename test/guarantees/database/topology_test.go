@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
@@ -165,7 +165,7 @@ func TestLastResourceReportsARollbackByTheBroker(t *testing.T) {
 		"process": func(string) error { return elsewhere.Recover(b.ctx) },
 		"operator": func(xid string) error {
 			path := "/api/v1/transactions/rollback?user=ANONYMOUS&xid=" + xid
-			return admin.Call(b.ctx, b.Nodes[0].Admin, http.MethodPost, path, nil, nil)
+			return adminapi.Call(b.ctx, b.Nodes[0].Admin, http.MethodPost, path, nil, nil)
 		},
 	} {
 		r := &oncesql.LastResource{Client: b.client, DB: db.DB, Name: name}

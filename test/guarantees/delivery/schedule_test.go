@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -23,7 +23,7 @@ func TestScheduleAccountsForEachMinuteThroughKills(t *testing.T) {
 	cli := func(args ...string) string { return cluster.CLI(t, c.Leader().Admin, "", args...) }
 	cli("policy", "set", "ticks", "duplicate-ids=0")
 	cli("queue", "create", "ticks")
-	var stored admin.StoredSchedule
+	var stored adminapi.StoredSchedule
 	answer := cli("schedule", "add", "tick", "--to", "ticks", "--cron", "* * * * *", "-o", "json")
 	c.Check(json.Unmarshal([]byte(answer), &stored))
 

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -296,7 +296,7 @@ type restored struct {
 // messages returns the messages of a queue in order, without settling them.
 func (r *restored) messages(queue string) (list []*oncemq.Message) {
 	r.sc.tb.Helper()
-	var q admin.Queue
+	var q adminapi.Queue
 	testkit.Await(r.sc.tb, "the node describes "+queue, func() bool {
 		var err error
 		q, _, err = r.node.Queue(r.ctx, queue)

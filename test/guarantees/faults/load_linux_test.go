@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -252,7 +252,7 @@ func TestFailoverWithTenThousandQueues(t *testing.T) {
 			makers.Go(func() {
 				for q := i; q < queues && failed.Load() == nil; q += workers {
 					ctx, cancel := context.WithTimeout(sc.ctx, failover)
-					err := admin.Call(ctx, sc.Nodes[q%nodes].Admin, http.MethodPut, fmt.Sprintf("/api/v1/queues/many.%d", q), nil, nil)
+					err := adminapi.Call(ctx, sc.Nodes[q%nodes].Admin, http.MethodPut, fmt.Sprintf("/api/v1/queues/many.%d", q), nil, nil)
 					cancel()
 					if err != nil {
 						failed.Store(&err)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -64,7 +64,7 @@ func occupyMemory(sc *Scenario) (release func()) {
 	callForEach := func(method string) {
 		for q := range 400 {
 			path := fmt.Sprintf("/api/v1/queues/empty.%d", q)
-			if err := admin.Call(sc.ctx, sc.Nodes[0].Admin, method, path, nil, nil); err != nil {
+			if err := adminapi.Call(sc.ctx, sc.Nodes[0].Admin, method, path, nil, nil); err != nil {
 				sc.tb.Fatalf("%s %s: %v", method, path, err)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -107,7 +107,7 @@ func (x *Nemesis) removeFile(n *cluster.Node) func() {
 func (x *Nemesis) call(n *cluster.Node, path string, body any) error {
 	ctx, cancel := context.WithTimeout(x.sc.ctx, 3*time.Second)
 	defer cancel()
-	err := admin.Call(ctx, n.Admin, http.MethodPost, path, body, nil)
+	err := adminapi.Call(ctx, n.Admin, http.MethodPost, path, body, nil)
 	x.sc.Note("node %d is asked for %s %v: %v", n.ID, path, body, err)
 	return err
 }
@@ -139,10 +139,10 @@ func (x *Nemesis) drain(n *cluster.Node) func() {
 }
 
 // status returns a node's status, or the zero value if it does not answer.
-func (sc *Scenario) status(n *cluster.Node) admin.Status {
+func (sc *Scenario) status(n *cluster.Node) adminapi.Status {
 	st, err := n.Status(sc.ctx)
 	if err != nil {
-		return admin.Status{}
+		return adminapi.Status{}
 	}
 	return st
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -126,6 +126,6 @@ func (sc *Scenario) purge(queue string) {
 	ctx, cancel := context.WithTimeout(sc.ctx, reclaimTime)
 	defer cancel()
 	sc.Until(reclaimTime, "a purge of "+queue, func() bool { // a full leader hands over, which fails requests
-		return admin.Call(ctx, sc.Leader().Admin, http.MethodPost, admin.Path("queues", queue, "purge"), nil, nil) == nil
+		return adminapi.Call(ctx, sc.Leader().Admin, http.MethodPost, adminapi.Path("queues", queue, "purge"), nil, nil) == nil
 	})
 }

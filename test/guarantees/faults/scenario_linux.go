@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/demo"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -231,7 +231,7 @@ func (sc *Scenario) Term() uint64 {
 }
 
 // awaitStatus asks a node for its status until it answers.
-func (sc *Scenario) awaitStatus(n *cluster.Node) (st admin.Status) {
+func (sc *Scenario) awaitStatus(n *cluster.Node) (st adminapi.Status) {
 	sc.tb.Helper()
 	sc.Until(failover, fmt.Sprint("the status of node ", n.ID), func() bool {
 		var err error

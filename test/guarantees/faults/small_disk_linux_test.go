@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -94,8 +94,8 @@ func (sc *Scenario) recoversByAPurge(small *cluster.Node) {
 	sc.LeaderAmong(sc.Others(large[0]), failover)
 	// A node reports its free space once a second, so the others may not know of it yet.
 	sc.Until(failover, "the two remaining disks to count as free", func() bool {
-		var c admin.Cluster
-		err := admin.Call(sc.ctx, large[1].Admin, http.MethodGet, admin.Path("cluster"), nil, &c)
+		var c adminapi.Cluster
+		err := adminapi.Call(sc.ctx, large[1].Admin, http.MethodGet, adminapi.Path("cluster"), nil, &c)
 		return err == nil && !c.Members[large[0].ID-1].Up && sc.awaitStatus(large[1]).Capacity.Cluster == "ok"
 	})
 	sc.store("kept", 10, 1000)

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -93,7 +93,7 @@ type chain struct {
 	story  []string
 
 	at     place
-	stored admin.Message // what the broker said of the message when it arrived there
+	stored adminapi.Message // what the broker said of the message when it arrived there
 	want   model
 }
 
@@ -202,7 +202,7 @@ func (c *chain) send(sender protocol, w way, m oncemq.Message) {
 func (c *chain) receive(receiver protocol, from place) (*oncemq.Message, uint32) {
 	m, failures := receiver.receive(c.ctx, from)
 	c.await("the consumer has gone", func() bool {
-		var q admin.Queue
+		var q adminapi.Queue
 		check(json.Unmarshal(from.call(c.ctx, "GET", nil, "queues", from.queue), &q))
 		return q.Consumers == 0
 	})
@@ -226,7 +226,7 @@ func (c *chain) sendBack(receiver protocol, sent oncemq.Message, got *oncemq.Mes
 
 // arrive waits until the message is in a queue.
 func (c *chain) arrive(to place) {
-	var messages []admin.Message
+	var messages []adminapi.Message
 	c.await("the message is in "+to.String(), func() bool {
 		messages, _ = to.browse(c.ctx)
 		return len(messages) > 0

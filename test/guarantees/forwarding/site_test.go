@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -30,7 +30,7 @@ func check(err error) {
 // site is a cluster of one node.
 type site struct {
 	name, addr string
-	api        admin.Client
+	api        adminapi.Client
 	client     *oncemq.Client
 }
 
@@ -38,10 +38,10 @@ func startSite(t *testing.T, name string) *site {
 	c := cluster.Start(t, 1)
 	node := c.Nodes[0]
 	client := c.Dial(c.URLs(), &oncemq.Config{Failover: oncemq.Failover{Silence: testkit.Patience}})
-	return &site{name: name, addr: node.AMQP, api: admin.Client{Addr: node.Admin}, client: client}
+	return &site{name: name, addr: node.AMQP, api: adminapi.Client{Addr: node.Admin}, client: client}
 }
 
-// web keeps its connections, unlike an admin.Client, because a chain makes dozens of requests.
+// web keeps its connections, unlike an adminapi.Client, because a chain makes dozens of requests.
 var web = http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: workers}}
 
 // request returns the status and the body of the admin API's answer. body may be nil.
@@ -60,7 +60,7 @@ func (s *site) request(ctx context.Context, method, path string, body any) (int,
 
 // call makes a request that must succeed.
 func (s *site) call(ctx context.Context, method string, body any, path ...string) []byte {
-	status, text := s.request(ctx, method, admin.Path(path...), body)
+	status, text := s.request(ctx, method, adminapi.Path(path...), body)
 	if status >= http.StatusMultipleChoices {
 		panic(fmt.Sprintf("%s %s: %s", method, path, text))
 	}
@@ -83,11 +83,11 @@ func (p place) seenFrom(s *site) string {
 	return "amqp://" + p.addr + "/" + p.queue
 }
 
-func (p place) browse(ctx context.Context) (messages []admin.Message, incarnation uint64) {
+func (p place) browse(ctx context.Context) (messages []adminapi.Message, incarnation uint64) {
 	for text := range bytes.Lines(p.call(ctx, "GET", nil, "queues", p.queue, "messages")) {
 		var line struct {
-			admin.Message
-			admin.Slice
+			adminapi.Message
+			adminapi.Slice
 		}
 		check(json.Unmarshal(text, &line))
 		incarnation = line.Incarnation // only the last line has it
@@ -101,11 +101,11 @@ func (p place) browse(ctx context.Context) (messages []admin.Message, incarnatio
 func (p place) purge(ctx context.Context) { p.call(ctx, "POST", nil, "queues", p.queue, "purge") }
 
 // setPolicy gives the queue a policy until the result is called.
-func (p place) setPolicy(ctx context.Context, settings admin.Settings) (remove func()) {
+func (p place) setPolicy(ctx context.Context, settings adminapi.Settings) (remove func()) {
 	p.call(ctx, "PUT", settings, "policies", p.queue)
 	return func() {
 		if settings["history"] != nil { // records are dropped only on request
-			p.call(ctx, "PUT", admin.Settings{"history": 0}, "policies", p.queue)
+			p.call(ctx, "PUT", adminapi.Settings{"history": 0}, "policies", p.queue)
 		}
 		p.call(ctx, "DELETE", nil, "policies", p.queue)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/export"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -33,7 +33,7 @@ func (c *chain) move() {
 	name := pick(c.rng, "move", "copy")
 	c.note(name, to)
 	messages, incarnation := from.browse(c.ctx)
-	from.call(c.ctx, "POST", admin.Move{
+	from.call(c.ctx, "POST", adminapi.Move{
 		Incarnation: incarnation, Positions: []uint64{messages[0].Position}, To: to.queue, Keep: name == "copy",
 	}, "queues", from.queue, "move")
 	if name == "copy" {
@@ -51,7 +51,7 @@ func (c *chain) retry() {
 	}
 	c.create(to)
 	c.note("retry", to)
-	c.at.call(c.ctx, "POST", admin.Retry{Limit: 1}, "queues", c.at.queue, "retry")
+	c.at.call(c.ctx, "POST", adminapi.Retry{Limit: 1}, "queues", c.at.queue, "retry")
 	c.died(forward.Move, "moved", to)
 }
 
@@ -62,7 +62,7 @@ func (c *chain) reject() {
 	to := c.choose(c.at.site, c.at)
 	reason := pick(c.rng, "rejected", "max-failures")
 	c.note(reason, to)
-	defer c.at.setPolicy(c.ctx, admin.Settings{"dead-letter-address": to.queue, "max-failures": 1})()
+	defer c.at.setPolicy(c.ctx, adminapi.Settings{"dead-letter-address": to.queue, "max-failures": 1})()
 	c.at.consume(c.ctx, func(d *oncemq.Delivery) error {
 		if reason == "rejected" {
 			return d.Reject(c.ctx, strings.Repeat("ü", c.rng.IntN(200)))
@@ -78,7 +78,7 @@ func (c *chain) evict() {
 		return
 	}
 	c.note("eviction", to)
-	defer c.at.setPolicy(c.ctx, admin.Settings{
+	defer c.at.setPolicy(c.ctx, adminapi.Settings{
 		"dead-letter-address": to.queue, "max-messages": 1, "when-full": "dead-letter",
 	})()
 	goClient{}.send(c.ctx, c.at, &oncemq.Message{Priority: 9})
@@ -92,7 +92,7 @@ func (c *chain) expire() {
 		return
 	}
 	c.note("expiry", to)
-	defer c.at.setPolicy(c.ctx, admin.Settings{"expiry-address": to.queue, "max-ttl": 1})()
+	defer c.at.setPolicy(c.ctx, adminapi.Settings{"expiry-address": to.queue, "max-ttl": 1})()
 	c.died(forward.Expire, "expired", to)
 }
 
@@ -100,18 +100,18 @@ func (c *chain) expire() {
 func (c *chain) replay() {
 	from, to := c.at, c.choose(c.at.site)
 	c.note("replay", to)
-	defer from.setPolicy(c.ctx, admin.Settings{"history": time.Hour.Milliseconds()})()
+	defer from.setPolicy(c.ctx, adminapi.Settings{"history": time.Hour.Milliseconds()})()
 	if c.want.due.isSet() {
 		from.purge(c.ctx)
 	} else {
 		from.consume(c.ctx, func(d *oncemq.Delivery) error { return d.Accept(c.ctx) })
 	}
 	c.want.replay = fmt.Sprint("step-", len(c.story))
-	request := admin.ReplayRequest{
+	request := adminapi.ReplayRequest{
 		Name: c.want.replay, To: to.queue, Reasons: []string{"consumed", "purged"}, SameWork: true,
 	}
 	request.Partial = true // its history was off until now
-	c.equal("the copies", must(from.api.Replay(c.ctx, from.queue, request, func(admin.ReplayReport) {})).Sent, uint64(1))
+	c.equal("the copies", must(from.api.Replay(c.ctx, from.queue, request, func(adminapi.ReplayReport) {})).Sent, uint64(1))
 	c.want.apply(forward.Replay, from, "replayed", 0)
 	c.arrive(to)
 	c.checkStored()
@@ -146,12 +146,12 @@ func (c *chain) bridge() {
 	var deadLetters place
 	if isLoop {
 		deadLetters = c.choose(from.site, from)
-		defer from.setPolicy(c.ctx, admin.Settings{"dead-letter-address": deadLetters.queue})()
+		defer from.setPolicy(c.ctx, adminapi.Settings{"dead-letter-address": deadLetters.queue})()
 	}
 	c.note("bridge", way.entry)
 	name := fmt.Sprint(c.name, "-", len(c.story))
 	start := time.Now()
-	host.call(c.ctx, "PUT", admin.BridgeSpec{From: from.seenFrom(host), To: way.entry.seenFrom(host)}, "bridges", name)
+	host.call(c.ctx, "PUT", adminapi.BridgeSpec{From: from.seenFrom(host), To: way.entry.seenFrom(host)}, "bridges", name)
 	if isLoop {
 		c.note("loop", deadLetters)
 		c.died(forward.DeadLetter, "rejected", deadLetters)
@@ -162,7 +162,7 @@ func (c *chain) bridge() {
 	}
 	host.call(c.ctx, "DELETE", nil, "bridges", name)
 	c.await("the bridge is removed", func() bool {
-		status, _ := host.request(c.ctx, "GET", admin.Path("bridges", name), nil)
+		status, _ := host.request(c.ctx, "GET", adminapi.Path("bridges", name), nil)
 		return status == http.StatusNotFound
 	})
 	c.closeWay(way)
@@ -171,7 +171,7 @@ func (c *chain) bridge() {
 // record takes the message into its queue's history, and out again through an export.
 func (c *chain) record() {
 	from := c.at
-	removePolicy := from.setPolicy(c.ctx, admin.Settings{"history": time.Hour.Milliseconds()})
+	removePolicy := from.setPolicy(c.ctx, adminapi.Settings{"history": time.Hour.Milliseconds()})
 	if c.want.due.isSet() || c.rng.IntN(2) == 0 {
 		c.want.recorded = "purged"
 		from.purge(c.ctx)
@@ -191,7 +191,7 @@ func (c *chain) export() { c.exportFrom(c.at, func() { c.at.purge(c.ctx) }) }
 // exportFrom exports the message from its queue or that queue's history, calls remove, and imports it somewhere.
 func (c *chain) exportFrom(source place, remove func()) {
 	var file bytes.Buffer
-	must(export.Export(c.ctx, c.at.api, admin.Browse{Queue: source.queue}, &file))
+	must(export.Export(c.ctx, c.at.api, adminapi.Browse{Queue: source.queue}, &file))
 	remove()
 	way := c.openWay()
 	c.note("export", way.entry)

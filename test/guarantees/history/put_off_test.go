@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -256,17 +256,17 @@ func (p *putOff) restore(rounds int) {
 
 func (p *putOff) replay(selector string, newWork bool) {
 	p.runs++
-	must(p.api().Replay(p.ctx, p.name, admin.ReplayRequest{
+	must(p.api().Replay(p.ctx, p.name, adminapi.ReplayRequest{
 		Name: fmt.Sprint("run-", p.runs), Selector: fmt.Sprintf("n = %d AND %s", p.n, selector),
 		NewWork: newWork, SameWork: !newWork,
-	}, func(admin.ReplayReport) {}))
+	}, func(adminapi.ReplayReport) {}))
 	p.settle()
 }
 
 // settle looks along a message's way. It cannot miss one unless the worker has taken a message meanwhile.
 func (p *putOff) settle() {
 	taken := func() (records uint64) {
-		for _, history := range must(admin.HistoryQueues(p.ctx, admin.Client{Addr: p.Nodes[0].Admin})) {
+		for _, history := range must(adminapi.HistoryQueues(p.ctx, adminapi.Client{Addr: p.Nodes[0].Admin})) {
 			records += history.Depth
 		}
 		return records

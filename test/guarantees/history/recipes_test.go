@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -145,7 +145,7 @@ func (x *business) audit(inOrder bool) {
 	orders := int(x.sent.Load())
 	x.wantBooked(orders, 1)
 	receipts := map[int]int{}
-	x.browse(x.name+".receipts", func(m *oncemq.Message, _ *admin.Message) {
+	x.browse(x.name+".receipts", func(m *oncemq.Message, _ *adminapi.Message) {
 		if !m.Properties["wrong"].(bool) {
 			receipts[numberOf(m)]++
 		}

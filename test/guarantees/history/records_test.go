@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
@@ -119,7 +119,7 @@ func (l *ledger) bookingOf(n int) booking {
 }
 
 func (s *site) wantChain(id string, n int, want booking) {
-	steps := must(s.api().Chain(s.ctx, admin.ChainQuery{ID: id}, nil)).Steps
+	steps := must(s.api().Chain(s.ctx, adminapi.ChainQuery{ID: id}, nil)).Steps
 	if len(steps) != 2 || *steps[0].Message.ID != fmt.Sprint("order-", n) || steps[0].Client != want.client ||
 		steps[0].Transaction != want.tx.String() || *steps[1].Message.ID != fmt.Sprint("receipt-", n) {
 		s.t.Fatalf("the trace of %s: %+v\nthe ledger: %s in %s", id, steps, want.client, want.tx)

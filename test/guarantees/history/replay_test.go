@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -37,21 +37,21 @@ func warnsAlike(s *site) {
 	s.pass("warn", 1, 1)
 	s.run("queue create aside", "")
 	s.run("route add away --from warn --to aside", "")
-	preview := func(request admin.ReplayRequest) admin.ReplayReport {
+	preview := func(request adminapi.ReplayRequest) adminapi.ReplayReport {
 		request.DryRun = true
-		return must(s.api().Replay(s.ctx, "warn", request, func(admin.ReplayReport) {}))
+		return must(s.api().Replay(s.ctx, "warn", request, func(adminapi.ReplayReport) {}))
 	}
 	said := s.run("msg replay warn --new-work --dry-run",
 		"the copies get new IDs.*without --until.*skipped as a duplicate.*their own group.*nobody reads[^\n]*")[0]
-	r := preview(admin.ReplayRequest{NewWork: true})
+	r := preview(adminapi.ReplayRequest{NewWork: true})
 	if got := strings.Join(append(r.Notes, r.Warnings...), "\nwarning: "); got != said {
 		s.t.Errorf("the API says:\n%s\nand the command:\n%s", got, said)
 	}
-	if r = preview(admin.ReplayRequest{NewWork: true, Until: "0s", To: "aside"}); len(r.Warnings) != 1 {
+	if r = preview(adminapi.ReplayRequest{NewWork: true, Until: "0s", To: "aside"}); len(r.Warnings) != 1 {
 		s.t.Errorf("with an end and another queue, the warnings are %q", r.Warnings)
 	}
 	s.run("msg replay warn --same-work --name done", "")
-	r = preview(admin.ReplayRequest{Name: "done", Resume: true, UTCOffsetSeconds: 2 * 3600})
+	r = preview(adminapi.ReplayRequest{Name: "done", Resume: true, UTCOffsetSeconds: 2 * 3600})
 	if !strings.Contains(fmt.Sprint(r.Warnings), "+02:00, and it is already complete") {
 		s.t.Errorf("the warnings of a complete replay are %q", r.Warnings)
 	}
@@ -109,8 +109,8 @@ func needsANameToRepeat(s *site) {
 	s.run("msg replay again --dry-run", "needs --same-work or --new-work.*^3 messages would be")
 	s.fails("msg replay again --yes", "nothing was sent.*add --same-work")
 	s.fails("msg replay again --same-work --new-work", "choose either")
-	_, err := s.api().Replay(s.ctx, "again", admin.ReplayRequest{}, func(admin.ReplayReport) {})
-	if admin.StatusOf(err) != http.StatusBadRequest {
+	_, err := s.api().Replay(s.ctx, "again", adminapi.ReplayRequest{}, func(adminapi.ReplayReport) {})
+	if adminapi.StatusOf(err) != http.StatusBadRequest {
 		s.t.Errorf("a request that chooses no kind of work: %v", err)
 	}
 	s.run("msg replay again --new-work", "^3 messages were")
@@ -132,9 +132,9 @@ func beginsOnce(s *site) {
 	var runs sync.WaitGroup
 	for i := range 8 {
 		runs.Go(func() {
-			request := admin.ReplayRequest{SameWork: true, Since: fmt.Sprint(1+i%2, "h")}
-			_, err := api.Replay(s.ctx, "race", request, func(admin.ReplayReport) {})
-			if err != nil && admin.StatusOf(err) != http.StatusConflict {
+			request := adminapi.ReplayRequest{SameWork: true, Since: fmt.Sprint(1+i%2, "h")}
+			_, err := api.Replay(s.ctx, "race", request, func(adminapi.ReplayReport) {})
+			if err != nil && adminapi.StatusOf(err) != http.StatusConflict {
 				s.t.Error(err)
 			}
 		})
@@ -267,15 +267,15 @@ func needsPermissions(s *site) {
 	s.run("user add ann --password-file -", "")
 	ann := s.api()
 	ann.Token = auth.Password(s.run("token add ann work", `omq_\S+`)[0])
-	wantDenied := func(request admin.ReplayRequest, reason string, progress func(admin.ReplayReport)) {
+	wantDenied := func(request adminapi.ReplayRequest, reason string, progress func(adminapi.ReplayReport)) {
 		s.t.Helper()
 		_, err := ann.Replay(s.ctx, "bank", request, progress)
-		if admin.StatusOf(err) != http.StatusForbidden || !strings.Contains(err.Error(), reason) {
+		if adminapi.StatusOf(err) != http.StatusForbidden || !strings.Contains(err.Error(), reason) {
 			s.t.Fatalf("got %v, want a refusal with %q", err, reason)
 		}
 	}
-	ignore := func(admin.ReplayReport) {}
-	request := admin.ReplayRequest{
+	ignore := func(adminapi.ReplayReport) {}
+	request := adminapi.ReplayRequest{
 		Name: "fix", To: "redo", Selector: "secret IS NULL", WaitMillis: 600_000, SameWork: true,
 	}
 	for lacking, grants := range map[string]string{
@@ -287,12 +287,12 @@ func needsPermissions(s *site) {
 	}
 	s.run("grant set ann bank=manage,browse,send redo=send", "")
 	revoke := sync.OnceFunc(func() { s.run("grant set ann redo=view", "") })
-	wantDenied(request, "has lost", func(r admin.ReplayReport) {
+	wantDenied(request, "has lost", func(r adminapi.ReplayReport) {
 		if r.Sent > 0 {
 			revoke()
 		}
 	})
-	wantDenied(admin.ReplayRequest{Name: "fix", Resume: true}, "lacks the send", ignore)
+	wantDenied(adminapi.ReplayRequest{Name: "fix", Resume: true}, "lacks the send", ignore)
 	s.wantWaiting("redo", 1)
 	s.run("events ^audit.replay -o json", `"ann"`)
 	if log := must(os.ReadFile(s.Nodes[0].LogPath)); strings.Contains(string(log), "IS NULL") {

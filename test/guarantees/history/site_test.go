@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -88,7 +88,7 @@ func (s *site) expect(success bool, command, pattern string) []string {
 	return found
 }
 
-func (s *site) api() admin.Client { return admin.Client{Addr: s.Leader().Admin} }
+func (s *site) api() adminapi.Client { return adminapi.Client{Addr: s.Leader().Admin} }
 
 func order(n int) *oncemq.Message {
 	return &oncemq.Message{ID: fmt.Sprint("order-", n), Value: int64(n), Properties: map[string]any{"n": n}}
@@ -143,10 +143,10 @@ func (s *site) pass(queue string, first, last int) {
 	s.consume(queue, last-first+1)
 }
 
-func (s *site) browse(queue string, each func(*oncemq.Message, *admin.Message)) {
+func (s *site) browse(queue string, each func(*oncemq.Message, *adminapi.Message)) {
 	api := s.api()
-	for slice := (admin.Slice{More: true}); slice.More; {
-		slice = must(api.Browse(s.ctx, admin.Browse{Queue: queue, After: slice.Next}, func(m *admin.Message) error {
+	for slice := (adminapi.Slice{More: true}); slice.More; {
+		slice = must(api.Browse(s.ctx, adminapi.Browse{Queue: queue, After: slice.Next}, func(m *adminapi.Message) error {
 			each(must(oncemq.ParseMessage(m.Encoded)), m)
 			return nil
 		}))
@@ -156,7 +156,7 @@ func (s *site) browse(queue string, each func(*oncemq.Message, *admin.Message)) 
 // records returns the history of a queue by the messages' numbers. Each of count messages must have one record.
 func (s *site) records(queue string, count int) map[int]forward.Record {
 	all := map[int]forward.Record{}
-	s.browse("$history."+queue, func(m *oncemq.Message, stored *admin.Message) {
+	s.browse("$history."+queue, func(m *oncemq.Message, stored *adminapi.Message) {
 		if _, twice := all[numberOf(m)]; twice {
 			s.t.Fatalf("%v has two records", m.ID)
 		}
@@ -172,7 +172,7 @@ func (s *site) records(queue string, count int) map[int]forward.Record {
 func (s *site) wantWaiting(queue string, want ...int) {
 	s.t.Helper()
 	var got []int
-	s.browse(queue, func(m *oncemq.Message, _ *admin.Message) { got = append(got, numberOf(m)) })
+	s.browse(queue, func(m *oncemq.Message, _ *adminapi.Message) { got = append(got, numberOf(m)) })
 	if !slices.Equal(got, want) {
 		s.t.Fatalf("%s has %d messages: %.200s\nwant %d: %.200s",
 			queue, len(got), fmt.Sprint(got), len(want), fmt.Sprint(want))

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
@@ -87,7 +87,7 @@ func (r *run) addUser() { r.cli("user", "add", "shop", "--openmq-digest", "--pas
 
 // grant gives the user access to these addresses only.
 func (r *run) grant(addresses ...string) {
-	access := admin.Access{Grants: map[string][]string{}}
+	access := adminapi.Access{Grants: map[string][]string{}}
 	for _, address := range addresses {
 		access.Grants[address] = []string{"consume", "send", "create"}
 	}

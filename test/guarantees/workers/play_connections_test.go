@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -28,11 +28,11 @@ func (r *run) produce(count int, settings ...string) string {
 }
 
 // connectionsNamed returns the connections that operators see under a name.
-func (r *run) connectionsNamed(name string) []admin.Connection {
+func (r *run) connectionsNamed(name string) []adminapi.Connection {
 	r.Helper()
-	var list struct{ Connections []admin.Connection }
+	var list struct{ Connections []adminapi.Connection }
 	path := "/api/v1/connections?where=name%3D" + name
-	r.check(admin.Call(r.Context(), r.site.Nodes[0].Admin, http.MethodGet, path, nil, &list))
+	r.check(adminapi.Call(r.Context(), r.site.Nodes[0].Admin, http.MethodGet, path, nil, &list))
 	return list.Connections
 }
 

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-func (r *run) connections() []admin.Connection {
+func (r *run) connections() []adminapi.Connection {
 	r.Helper()
-	var list struct{ Connections []admin.Connection }
-	r.check(admin.Call(r.Context(), r.site.Nodes[0].Admin, http.MethodGet, "/api/v1/connections", nil, &list))
+	var list struct{ Connections []adminapi.Connection }
+	r.check(adminapi.Call(r.Context(), r.site.Nodes[0].Admin, http.MethodGet, "/api/v1/connections", nil, &list))
 	return list.Connections
 }
 
@@ -20,14 +20,14 @@ func (r *run) connections() []admin.Connection {
 func (r *run) drainWorkersNode(grace time.Duration) (isDrained func() bool) {
 	r.Helper()
 	all := r.connections()
-	id := all[slices.IndexFunc(all, func(c admin.Connection) bool { return c.Consumers > 0 })].Node
+	id := all[slices.IndexFunc(all, func(c adminapi.Connection) bool { return c.Consumers > 0 })].Node
 	node := r.site.Nodes[id-1]
 	// A drained node closes its port, and its proxy must too. Some clients leave a node only if they cannot connect.
 	node.Proxy.StopListening()
 	cluster.CLI(r, node.Admin, "", "cluster", "drain", "--over=0s", "--timeout=0", "--grace="+grace.String())
 	return func() bool {
-		var s admin.NodeService
-		r.check(admin.Call(r.Context(), node.Admin, http.MethodGet, "/api/v1/node", nil, &s))
+		var s adminapi.NodeService
+		r.check(adminapi.Call(r.Context(), node.Admin, http.MethodGet, "/api/v1/node", nil, &s))
 		return s.Connections == 0
 	}
 }

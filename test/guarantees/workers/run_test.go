@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -88,7 +88,7 @@ func (r *run) check(err error) {
 // call makes a request of the admin API.
 func (r *run) call(method, path string, body any) {
 	r.Helper()
-	r.check(admin.Call(r.Context(), r.site.Nodes[0].Admin, method, "/api/v1/"+path, body, nil))
+	r.check(adminapi.Call(r.Context(), r.site.Nodes[0].Admin, method, "/api/v1/"+path, body, nil))
 }
 
 // policy replaces the policy of an address.
@@ -129,7 +129,7 @@ func (r *run) post(m *oncemq.Message) *oncemq.Receipt {
 }
 
 // queue returns an address's counters. It asks the nodes in turn until one answers.
-func (r *run) queue(name string) (q admin.Queue) {
+func (r *run) queue(name string) (q adminapi.Queue) {
 	r.Helper()
 	testkit.Await(r, "a node describes "+name, func() bool {
 		return slices.ContainsFunc(r.site.Others(r.site.frozen.Load()), func(n *cluster.Node) bool {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -75,9 +75,9 @@ func newSender(t *testing.T, s *oncemq.Session, address string) *oncemq.Sender {
 	return out
 }
 
-func usage(t *testing.T, c *cluster.Cluster, user string) admin.Usage {
+func usage(t *testing.T, c *cluster.Cluster, user string) adminapi.Usage {
 	t.Helper()
-	var list struct{ Users []admin.User }
+	var list struct{ Users []adminapi.User }
 	c.Check(json.Unmarshal([]byte(run(t, c, "limit ls -o json ^"+user+"$")), &list))
 	return list.Users[0].Usage
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -27,18 +27,18 @@ func TestEveryWayToRemoveAUserSaysWhatStays(t *testing.T) {
 		"--listen-tls", addrs[0], "--tls-cert", cert, "--tls-key", key, "--tls-client-ca", ca.File,
 	}})
 	node := c.Nodes[0]
-	api := admin.Client{Addr: node.Admin}
+	api := adminapi.Client{Addr: node.Admin}
 	const rest = "topics: [t]\nqueues: [q]\nroutes: {tap: {from: t, to: q, copy: true, owner: shop}}\n"
-	post := func(verb, text string) (plan admin.Plan) {
-		c.Check(api.Call(limited(t), http.MethodPost, admin.Path("definitions", verb),
-			admin.Definitions{Text: text, Prune: true}, &plan))
+	post := func(verb, text string) (plan adminapi.Plan) {
+		c.Check(api.Call(limited(t), http.MethodPost, adminapi.Path("definitions", verb),
+			adminapi.Definitions{Text: text, Prune: true}, &plan))
 		return plan
 	}
 	post("apply", rest+"users: {shop: {grants: {t: [consume, manage], q: [send]}}}")
 	run(t, c, "sub create t till --user shop")
 
-	var removal admin.UserRemoval
-	c.Check(api.Call(limited(t), http.MethodGet, admin.Path("users", "shop", "removal"), nil, &removal))
+	var removal adminapi.UserRemoval
+	c.Check(api.Call(limited(t), http.MethodGet, adminapi.Path("users", "shop", "removal"), nil, &removal))
 	for _, text := range []string{"t::till", ": tap.", "--inherit", "certificate for shop"} {
 		wantText(t, removal.Warnings, text)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/Azure/go-amqp"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/clients"
@@ -64,7 +64,7 @@ func (q *rabbitQueue) pullOver(line *brittleLine, flags ...string) {
 
 // awaitEither waits until the bridge has halted or is in another state, and reports whether it has halted.
 func (q *rabbitQueue) awaitEither(state string) (halted bool) {
-	q.awaitBridge(q.name, "halted or "+state, func(b admin.Bridge) bool {
+	q.awaitBridge(q.name, "halted or "+state, func(b adminapi.Bridge) bool {
 		halted = b.State == "halted"
 		return halted || b.State == state
 	})

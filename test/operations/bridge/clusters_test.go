@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -293,7 +293,7 @@ func TestBridgeLogsInAndHidesItsPassword(t *testing.T) {
 		t.Error(shown)
 	}
 	here.cli("def apply --prune --yes", file(t, "queues: [out]\n"))
-	here.awaitBridge("b", "removed", func(b admin.Bridge) bool { return b.Name == "" })
+	here.awaitBridge("b", "removed", func(b adminapi.Bridge) bool { return b.Name == "" })
 }
 
 func TestRestoreAtEitherEndHaltsTheBridgeUntilItIsReset(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 )
@@ -45,7 +45,7 @@ func TestMessagesCrossOnceAndInOrderThroughKills(t *testing.T) {
 				from, to := round*messages/kills, (round+1)*messages/kills
 				var sending sync.WaitGroup
 				sending.Go(func() { source.fill("out", from, to, 200) })
-				home.awaitBridge("b", "moves", func(b admin.Bridge) bool { return b.Moved > uint64(from) })
+				home.awaitBridge("b", "moves", func(b adminapi.Bridge) bool { return b.Moved > uint64(from) })
 				if round == kills/2 {
 					outage(away, target, others)
 					away.distance(line)

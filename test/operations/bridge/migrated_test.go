@@ -6,7 +6,7 @@ import (
 
 	"github.com/Azure/go-amqp"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -45,7 +45,7 @@ func TestMigratedBrokersWithABridgeWorkInEitherOrder(t *testing.T) {
 				}
 				here.migrate(fmt.Sprintf(forwardingXML, there.Leader().AMQP, routing))
 				here.fill("out", 0, 100, 8)
-				here.awaitBridge("b", "has tried", func(b admin.Bridge) bool { return b.State != "connecting" })
+				here.awaitBridge("b", "has tried", func(b adminapi.Bridge) bool { return b.State != "connecting" })
 				if b := here.bridge("b"); (b.State == "blocked") != (first == "source") {
 					t.Fatalf("the bridge is %s: %s", b.State, b.Error)
 				}
@@ -71,7 +71,7 @@ func TestAwaitingBridgeLosesNothingIfTheTargetsDefinitionsAreInterrupted(t *test
 	changes, _, err := definitions.Diff(&definitions.File{}, want, false)
 	testkit.Must(t, err)
 	for _, c := range changes {
-		testkit.Must(t, c.Apply(t.Context(), admin.Client{Addr: there.Leader().Admin}))
+		testkit.Must(t, c.Apply(t.Context(), adminapi.Client{Addr: there.Leader().Admin}))
 		if c.Name == "prices" {
 			break
 		}

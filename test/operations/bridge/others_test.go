@@ -13,7 +13,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/clients"
@@ -61,7 +61,7 @@ func bothDirections(t *testing.T, other *broker, dedups bool) {
 	restartNode := func() { n := here.Leader(); n.Kill(); n.StartAndWait() }
 	for _, fault := range []func(){restartNode, line.Cut, func() { other.kill(); other.start() }, restartNode} {
 		next := min(here.depth("in")+messages/8, messages) // beyond the messages that the last fault has returned
-		here.awaitBridge("pull", "moves", func(b admin.Bridge) bool { return b.Moved >= uint64(next) })
+		here.awaitBridge("pull", "moves", func(b adminapi.Bridge) bool { return b.Moved >= uint64(next) })
 		fault()
 	}
 	here.awaitDepth("in", messages)
@@ -108,14 +108,14 @@ func TestNoMessageOvertakesThoseThatArtemisHoldsForAFrozenNode(t *testing.T) {
 	line.SetBoth(slowLine)
 	must(other.fill("out", 0, messages))
 	here.cli("bridge add b --to in --from amqp://"+line.Addr+"/out", other.login()...)
-	here.awaitBridge("b", "moves", func(b admin.Bridge) bool { return b.Moved > 500 })
+	here.awaitBridge("b", "moves", func(b adminapi.Bridge) bool { return b.Moved > 500 })
 	frozen := here.Leader()
 	frozen.Signal(syscall.SIGSTOP)
 	rest := *here
 	rest.Cluster = &cluster.Cluster{Nodes: slices.DeleteFunc(slices.Clone(here.Nodes), func(n *cluster.Node) bool {
 		return n == frozen
 	})}
-	rest.awaitBridge("b", "waits for Artemis", func(b admin.Bridge) bool {
+	rest.awaitBridge("b", "waits for Artemis", func(b adminapi.Bridge) bool {
 		return strings.Contains(b.Error, "previous connection") || b.Moved > messages/2
 	})
 	frozen.Kill()
@@ -199,7 +199,7 @@ func TestGuideMovesFromArtemisWithoutStopping(t *testing.T) {
 	steps.next() // the bridge
 	const kills = 8
 	for i := range kills {
-		here.awaitBridge("orders", "moves", func(b admin.Bridge) bool { return b.Moved > uint64(i+1)*1200 })
+		here.awaitBridge("orders", "moves", func(b adminapi.Bridge) bool { return b.Moved > uint64(i+1)*1200 })
 		if n := here.Leader(); i%4 != 1 {
 			n.Kill()
 			n.StartAndWait()

@@ -10,7 +10,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
@@ -195,7 +195,7 @@ func refusedMessageIsRejected(_ *testing.T, q *rabbitQueue) {
 // awaitHeldBack waits until a bridge with --until-empty is blocked for a reason, and fails if it ends instead.
 func (s *site) awaitHeldBack(name, reason string) {
 	s.tb.Helper()
-	s.awaitBridge(name, "blocked with "+reason, func(b admin.Bridge) bool {
+	s.awaitBridge(name, "blocked with "+reason, func(b adminapi.Bridge) bool {
 		if b.State == "done" {
 			s.tb.Fatal("the bridge is done, although its source has messages")
 		}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -97,9 +97,9 @@ func (s *site) url(address string) string {
 }
 
 // bridge returns what the first node that answers knows of a bridge.
-func (s *site) bridge(name string) (b admin.Bridge) {
+func (s *site) bridge(name string) (b adminapi.Bridge) {
 	for _, n := range s.Nodes {
-		if (admin.Client{Addr: n.Admin}).Call(s.ctx, "GET", admin.Path("bridges", name), nil, &b) == nil {
+		if (adminapi.Client{Addr: n.Admin}).Call(s.ctx, "GET", adminapi.Path("bridges", name), nil, &b) == nil {
 			break
 		}
 	}
@@ -116,14 +116,14 @@ func (s *site) wantMoved(name string, want int) {
 // await waits until a bridge is in a state, and its latest error contains text.
 func (s *site) await(name, state, text string) {
 	s.tb.Helper()
-	s.awaitBridge(name, state+" with "+text, func(b admin.Bridge) bool {
+	s.awaitBridge(name, state+" with "+text, func(b adminapi.Bridge) bool {
 		return b.State == state && strings.Contains(b.Error, text)
 	})
 }
 
-func (s *site) awaitBridge(name, what string, cond func(admin.Bridge) bool) {
+func (s *site) awaitBridge(name, what string, cond func(adminapi.Bridge) bool) {
 	s.tb.Helper()
-	var b admin.Bridge
+	var b adminapi.Bridge
 	defer func() {
 		if s.tb.Failed() {
 			s.tb.Logf("the bridge: %s", must(json.Marshal(b)))

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -47,7 +47,7 @@ func TestMessageThatOneSmallNodeHasAllowedCrossesToAnother(t *testing.T) {
 	addBridge()
 	here.await("q", "running", "at most 8388608")
 	here.cli("bridge rm q --yes")
-	here.awaitBridge("q", "removed", func(b admin.Bridge) bool { return b.Name == "" })
+	here.awaitBridge("q", "removed", func(b adminapi.Bridge) bool { return b.Name == "" })
 	here.send("q", here.take("DLQ.q", 1)[0])
 
 	there.cli("grant set link q=send,manage")

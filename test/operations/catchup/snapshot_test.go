@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
@@ -106,8 +106,8 @@ var statusClient = &http.Client{Timeout: 2 * time.Second}
 func purge(t *testing.T, c *cluster.Cluster, queue string) {
 	t.Helper()
 	testkit.Await(t, queue+" is purged", func() bool {
-		path := admin.Path("queues", queue, "purge")
-		return admin.Call(t.Context(), c.Leader().Admin, http.MethodPost, path, nil, nil) == nil
+		path := adminapi.Path("queues", queue, "purge")
+		return adminapi.Call(t.Context(), c.Leader().Admin, http.MethodPost, path, nil, nil) == nil
 	})
 }
 

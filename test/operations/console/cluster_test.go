@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
@@ -37,7 +37,7 @@ type secured struct {
 	ctx    context.Context
 	binary string
 	nodes  []*member
-	api    admin.Client
+	api    adminapi.Client
 	ca     *certstest.CA
 }
 
@@ -101,19 +101,19 @@ func startSecured(tb testing.TB) *secured {
 			}
 		})
 		c.run(n, "", "check", "ready", "--wait", "2m")
-		token, err := os.ReadFile(filepath.Join(n.dir, admin.TokenFile))
+		token, err := os.ReadFile(filepath.Join(n.dir, adminapi.TokenFile))
 		c.check(err)
 		n.Token, c.nodes = strings.TrimSpace(string(token)), append(c.nodes, n)
 	}
 	c.run(c.nodes[0], "", "check", "cluster", "--wait", "2m")
-	c.api = admin.Client{Addr: c.nodes[0].Admin, Token: auth.Password(c.nodes[0].Token)}
+	c.api = adminapi.Client{Addr: c.nodes[0].Admin, Token: auth.Password(c.nodes[0].Token)}
 	c.put(map[string]string{"password": password}, "users", "admin", "password")
 	return c
 }
 
 func (c *secured) put(body any, path ...string) {
 	c.tb.Helper()
-	c.check(c.api.Call(c.ctx, http.MethodPut, admin.Path(path...), body, nil))
+	c.check(c.api.Call(c.ctx, http.MethodPut, adminapi.Path(path...), body, nil))
 }
 
 // session connects a client to a node until the test ends.

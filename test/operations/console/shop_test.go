@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -24,7 +24,7 @@ const (
 
 type grants = map[string][]string
 
-func (c *secured) addUser(name string, access admin.Access) {
+func (c *secured) addUser(name string, access adminapi.Access) {
 	c.put(map[string]string{"password": password}, "users", name)
 	c.put(access, "users", name, "access")
 }
@@ -78,23 +78,23 @@ func (c *secured) begin(s *oncemq.Session, address, xid string) {
 }
 
 func (c *secured) subscribe(topic, name, user string) {
-	c.check(c.api.Call(c.ctx, http.MethodPut, admin.Path("queues", topic)+"?kind=topic", nil, nil))
-	c.check(c.api.Call(c.ctx, http.MethodPost, admin.Path("queues", topic, "subscriptions"),
-		admin.NewSubscription{Name: name, User: user}, nil))
+	c.check(c.api.Call(c.ctx, http.MethodPut, adminapi.Path("queues", topic)+"?kind=topic", nil, nil))
+	c.check(c.api.Call(c.ctx, http.MethodPost, adminapi.Path("queues", topic, "subscriptions"),
+		adminapi.NewSubscription{Name: name, User: user}, nil))
 }
 
 // openShop fills the cluster with what a small web shop would have.
 func (c *secured) openShop() {
-	c.put(admin.Access{Grants: grants{"orders.#": {"send", "consume", "view"}}}, "roles", "order-desk")
-	c.addUser("shop", admin.Access{
-		Roles: []string{"client", "order-desk"}, Grants: grants{"reports.#": {"view"}}, Limits: admin.Limits{Connections: 50},
+	c.put(adminapi.Access{Grants: grants{"orders.#": {"send", "consume", "view"}}}, "roles", "order-desk")
+	c.addUser("shop", adminapi.Access{
+		Roles: []string{"client", "order-desk"}, Grants: grants{"reports.#": {"view"}}, Limits: adminapi.Limits{Connections: 50},
 	})
-	c.addUser("watcher", admin.Access{Roles: []string{"monitor"}})
-	c.addUser("desk", admin.Access{Roles: []string{"order-desk"}})
-	c.check(c.api.Call(c.ctx, http.MethodPost, admin.Path("users", "shop", "tokens", "deploy"), nil, nil))
-	c.put(admin.Settings{"max-failures": 5}, "policies", "#")
-	c.put(admin.Settings{"max-messages": 100000, "when-full": "hold", "redelivery-delay": 2000}, "policies", "orders.#")
-	c.put(admin.Settings{"default-ttl": 3600000, "max-bytes": 64 << 20}, "policies", "prices")
+	c.addUser("watcher", adminapi.Access{Roles: []string{"monitor"}})
+	c.addUser("desk", adminapi.Access{Roles: []string{"order-desk"}})
+	c.check(c.api.Call(c.ctx, http.MethodPost, adminapi.Path("users", "shop", "tokens", "deploy"), nil, nil))
+	c.put(adminapi.Settings{"max-failures": 5}, "policies", "#")
+	c.put(adminapi.Settings{"max-messages": 100000, "when-full": "hold", "redelivery-delay": 2000}, "policies", "orders.#")
+	c.put(adminapi.Settings{"default-ttl": 3600000, "max-bytes": 64 << 20}, "policies", "prices")
 	c.subscribe("prices", "search-index", "shop")
 	c.subscribe("prices", "tills", "shop")
 
@@ -131,10 +131,10 @@ func (c *secured) openShop() {
 
 // addHostileText puts hostile text into every field that a client or a user can fill.
 func (c *secured) addHostileText() {
-	c.put(admin.Access{Grants: grants{hostile: {"view"}}}, "roles", hostileUser)
-	c.addUser(hostileUser, admin.Access{Roles: []string{"client", hostileUser}, Grants: grants{hostile: {"send"}}})
-	c.check(c.api.Call(c.ctx, http.MethodPost, admin.Path("users", hostileUser, "tokens", hostileUser), nil, nil))
-	c.put(admin.Settings{"expiry-address": "expired" + hostile}, "policies", hostile)
+	c.put(adminapi.Access{Grants: grants{hostile: {"view"}}}, "roles", hostileUser)
+	c.addUser(hostileUser, adminapi.Access{Roles: []string{"client", hostileUser}, Grants: grants{hostile: {"send"}}})
+	c.check(c.api.Call(c.ctx, http.MethodPost, adminapi.Path("users", hostileUser, "tokens", hostileUser), nil, nil))
+	c.put(adminapi.Settings{"expiry-address": "expired" + hostile}, "policies", hostile)
 	c.subscribe("topic"+hostile, hostile, hostileUser)
 	s := c.session(0, hostileUser, hostile)
 	c.send(s, hostile, 3, func(int) *oncemq.Message {

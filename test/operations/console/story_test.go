@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // parcel is a message with its destination.
@@ -30,8 +30,8 @@ func (c *secured) handle(s *oncemq.Session, queue string, sends ...parcel) {
 
 // addStories gives the page Trace an order whose chain forks and has a gap, and one with long names.
 func (c *secured) addStories() {
-	c.put(admin.Settings{"history": 7 * 86_400_000}, "policies", "web.#")
-	c.put(admin.Settings{"dead-letter-address": "web.parked"}, "policies", "web.mail")
+	c.put(adminapi.Settings{"history": 7 * 86_400_000}, "policies", "web.#")
+	c.put(adminapi.Settings{"dead-letter-address": "web.parked"}, "policies", "web.mail")
 	s := c.session(1, "shop", "worker-2")
 	c.send(s, "web.sales", 2, func(i int) *oncemq.Message {
 		return &oncemq.Message{ID: fmt.Sprint("order-", 4711+i), Value: `{"sku":"PEAR-12","quantity":2}`}

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -185,13 +185,13 @@ func (m *machine) ok(args ...string) string {
 }
 
 // await waits until the node's view of the cluster satisfies ok.
-func (m *machine) await(what string, ok func(*admin.Cluster) bool) {
+func (m *machine) await(what string, ok func(*adminapi.Cluster) bool) {
 	m.deployment.t.Helper()
 	var out string
 	var err error
 	tick := time.Tick(200 * time.Millisecond) // each look starts a command
 	for end := time.Now().Add(testkit.Patience); time.Now().Before(end); <-tick {
-		var c admin.Cluster
+		var c adminapi.Cluster
 		if out, err = m.cluster("status", "-o", "json"); err == nil && json.Unmarshal([]byte(out), &c) == nil && ok(&c) {
 			return
 		}
@@ -200,8 +200,8 @@ func (m *machine) await(what string, ok func(*admin.Cluster) bool) {
 }
 
 // voters returns the condition that the members are exactly ids, and all are running voters.
-func voters(ids ...uint64) func(*admin.Cluster) bool {
-	return func(c *admin.Cluster) bool {
+func voters(ids ...uint64) func(*adminapi.Cluster) bool {
+	return func(c *adminapi.Cluster) bool {
 		var have []uint64
 		for _, m := range c.Members {
 			if m.Role != "voter" || !m.Up || m.Leaving {

@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 func (m *machine) term() uint64 {
-	var status admin.Status
-	m.call(http.MethodGet, admin.Path("status"), nil, &status)
+	var status adminapi.Status
+	m.call(http.MethodGet, adminapi.Path("status"), nil, &status)
 	return status.Term
 }
 
@@ -40,7 +40,7 @@ func TestLeaderStaysWhileAllAreDrainedAndThenMovesToAnOpenNode(t *testing.T) {
 	}
 	for _, m := range all {
 		m.ok("undrain")
-		m.await("the open node leads", func(c *admin.Cluster) bool { return c.Leader == uint64(m.number) })
+		m.await("the open node leads", func(c *adminapi.Cluster) bool { return c.Leader == uint64(m.number) })
 		m.ok("drain", "--over", "0s")
 	}
 }

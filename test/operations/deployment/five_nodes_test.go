@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
@@ -37,7 +37,7 @@ func TestFiveVotersUnderLoad(t *testing.T) {
 	}
 	flip(t, filepath.Join(m1.data(), "STAMP"), 30)
 	m1.serve()
-	m1.await("node 1 back while node 2 is down", func(c *admin.Cluster) bool { return c.Members[0].Up })
+	m1.await("node 1 back while node 2 is down", func(c *adminapi.Cluster) bool { return c.Members[0].Up })
 	m2.serve()
 	m1.await("five again", voters(1, 2, 3, 4, 5))
 
@@ -46,8 +46,8 @@ func TestFiveVotersUnderLoad(t *testing.T) {
 	}
 	m1.ok("transfer", "mq5")
 	m1.ok("remove", "mq5")
-	m1.await("three voters and a learner", func(c *admin.Cluster) bool {
-		learner := func(m admin.Member) bool { return m.Role == "learner" }
+	m1.await("three voters and a learner", func(c *adminapi.Cluster) bool {
+		learner := func(m adminapi.Member) bool { return m.Role == "learner" }
 		return len(c.Members) == 4 && slices.ContainsFunc(c.Members, learner)
 	})
 	l.awaitProgress(t, "the leader's removal")
@@ -78,8 +78,8 @@ func TestAllNodesMove(t *testing.T) {
 	m1.serve()
 	dep.wrap = nil
 	for _, m := range all {
-		m.await("all at their new addresses", func(c *admin.Cluster) bool {
-			stale := func(x admin.Member) bool { return x.Peer != moved[x.Node-1] }
+		m.await("all at their new addresses", func(c *adminapi.Cluster) bool {
+			stale := func(x adminapi.Member) bool { return x.Peer != moved[x.Node-1] }
 			return voters(1, 2, 3)(c) && !slices.ContainsFunc(c.Members, stale)
 		})
 	}

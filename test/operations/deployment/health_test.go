@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -28,7 +28,7 @@ func (m *machine) awaitProbe(path string) {
 	t := m.deployment.t
 	t.Helper()
 	testkit.Await(t, path, func() bool {
-		return admin.Call(t.Context(), m.adminAddr, http.MethodGet, path, nil, nil) == nil
+		return adminapi.Call(t.Context(), m.adminAddr, http.MethodGet, path, nil, nil) == nil
 	})
 }
 
@@ -45,8 +45,8 @@ func (m *machine) joinSite(by *machine, site string) {
 
 // depth reads a queue's depth. The node first applies everything that is committed.
 func (m *machine) depth(queue string) uint64 {
-	var q admin.Queue
-	m.call(http.MethodGet, admin.Path("queues", queue), nil, &q)
+	var q adminapi.Queue
+	m.call(http.MethodGet, adminapi.Path("queues", queue), nil, &q)
 	return q.Depth
 }
 
@@ -67,7 +67,7 @@ func TestStartedNodeTakesCommandsAndReadyNodeTakesClients(t *testing.T) {
 			t.Fatalf("%q, %v", b[:n], err)
 		}
 	}
-	reload := func() { m.call(http.MethodPost, admin.Path("reload"), nil, nil) }
+	reload := func() { m.call(http.MethodPost, adminapi.Path("reload"), nil, nil) }
 	connect := func() {
 		_ = must(net.Dial("tcp", m.amqp))(t).Close() // the client would hide a refusal by retrying
 		dep.commitOne()
@@ -151,8 +151,8 @@ func TestLagOfAStandbyIsUnknownUntilItHasACopy(t *testing.T) {
 	follower, standby := dep.join(leader, 2), dep.addMachine(3)
 	token := leader.ok("token", "--site", "dr")
 	dep.must(token, "cluster", "join", "--token-file", "-", "--data", standby.data(), "--peer-listen", standby.peer)
-	unknown := func(want bool) func(*admin.Cluster) bool {
-		return func(c *admin.Cluster) bool {
+	unknown := func(want bool) func(*adminapi.Cluster) bool {
+		return func(c *adminapi.Cluster) bool {
 			lag := c.Members[len(c.Members)-1].Lag
 			return lag != nil && lag.Unknown == want
 		}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -18,8 +18,8 @@ func TestNodeThatAvoidsLeadingIsTheLastChoiceForMovedClients(t *testing.T) {
 	}})
 	first, far, last := c.Nodes[0], c.Nodes[1], c.Nodes[2] // in the order of the clients' lists
 	run := func(n *cluster.Node, args ...string) string { return cluster.CLI(t, n.Admin, "", args...) }
-	members := func(n *cluster.Node) []admin.Member {
-		var status admin.Cluster
+	members := func(n *cluster.Node) []adminapi.Member {
+		var status adminapi.Cluster
 		c.Check(json.Unmarshal([]byte(run(n, "cluster", "status", "-o", "json")), &status))
 		return status.Members
 	}

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
@@ -206,14 +206,14 @@ func (dep *deployment) drainAndRebalance(all ...*machine) {
 	for _, m := range all {
 		m.ok("await-quorum", "--timeout", "2m")
 		m.ok("drain", "--over", "200ms")
-		var s admin.NodeService
+		var s adminapi.NodeService
 		if out := m.ok("drain", "--over", "0s", "-o", "json"); json.Unmarshal([]byte(out), &s) != nil ||
 			s.Connections != 0 || s.Leads || !s.Drained {
 			dep.t.Errorf("after a drain: %s", out)
 		}
 		ctx, cancel := context.WithTimeout(dep.t.Context(), testkit.Patience)
-		status := (*admin.StatusError)(nil)
-		if err := admin.Call(ctx, m.adminAddr, "GET", "/readyz", nil, nil); !errors.As(err, &status) || status.Code != 503 {
+		status := (*adminapi.StatusError)(nil)
+		if err := adminapi.Call(ctx, m.adminAddr, "GET", "/readyz", nil, nil); !errors.As(err, &status) || status.Code != 503 {
 			dep.t.Errorf("a drained node is ready: %v", err)
 		}
 		cancel()
@@ -221,9 +221,9 @@ func (dep *deployment) drainAndRebalance(all ...*machine) {
 	}
 	last := all[len(all)-1]
 	last.await("the clients are elsewhere",
-		func(c *admin.Cluster) bool { return connectionsOf(c, last) == 0 && total(c) > clients })
+		func(c *adminapi.Cluster) bool { return connectionsOf(c, last) == 0 && total(c) > clients })
 	// Each client chooses its next node, so one round may not be enough, and any node may end up with too many.
-	last.await("the clients are spread", func(c *admin.Cluster) bool {
+	last.await("the clients are spread", func(c *adminapi.Cluster) bool {
 		for _, m := range all {
 			m.ok("rebalance", "--over", "10ms")
 		}
@@ -231,7 +231,7 @@ func (dep *deployment) drainAndRebalance(all ...*machine) {
 	})
 }
 
-func connectionsOf(c *admin.Cluster, m *machine) uint64 {
+func connectionsOf(c *adminapi.Cluster, m *machine) uint64 {
 	for i := range c.Members {
 		if c.Members[i].Node == uint64(m.number) {
 			return c.Members[i].Connections
@@ -240,7 +240,7 @@ func connectionsOf(c *admin.Cluster, m *machine) uint64 {
 	return 0
 }
 
-func total(c *admin.Cluster) (n uint64) {
+func total(c *adminapi.Cluster) (n uint64) {
 	for i := range c.Members {
 		n += c.Members[i].Connections
 	}

@@ -9,15 +9,15 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
 // votesAt returns the condition that all members are up, and exactly those of the site vote.
-func votesAt(site string) func(*admin.Cluster) bool {
-	return func(c *admin.Cluster) bool {
-		return !slices.ContainsFunc(c.Members, func(m admin.Member) bool {
+func votesAt(site string) func(*adminapi.Cluster) bool {
+	return func(c *adminapi.Cluster) bool {
+		return !slices.ContainsFunc(c.Members, func(m adminapi.Member) bool {
 			return !m.Up || (m.Site == site) != (m.Role == "voter")
 		})
 	}
@@ -28,7 +28,7 @@ func (m *machine) call(method, path string, body, answer any) {
 	t := m.deployment.t
 	t.Helper()
 	token, _ := os.ReadFile(m.data() + "/admin.token") // a node with --dev has none, and any other refuses the call
-	api := admin.Client{Addr: m.adminAddr, Token: auth.Password(strings.TrimSpace(string(token)))}
+	api := adminapi.Client{Addr: m.adminAddr, Token: auth.Password(strings.TrimSpace(string(token)))}
 	if err := api.Call(t.Context(), method, path, body, answer); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -62,7 +62,7 @@ func TestParentDirectoryIsNotReadable(t *testing.T) {
 	}
 	m := dep.bootstrap()
 	dep.join(m, 2)
-	m.await("a second member", func(c *admin.Cluster) bool { return len(c.Members) == 2 && c.Members[1].Up })
+	m.await("a second member", func(c *adminapi.Cluster) bool { return len(c.Members) == 2 && c.Members[1].Up })
 	file, restored := filepath.Join(dep.dir, "backup"), filepath.Join(dep.dir, "new", "restored")
 	dep.must("", "backup", "create", file, "--admin", m.adminAddr, "--admin-token-file", m.data()+"/admin.token")
 	dep.must("", "backup", "restore", file, "--data", restored)

@@ -14,7 +14,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
@@ -133,7 +133,7 @@ func TestOnlyMessagingClientsAtAWrongPortCountAsRefused(t *testing.T) {
 	dep.wrap = []string{"env", "ONCEMQ_LISTEN_TLS=" + amqps, "ONCEMQ_TLS_CERT=" + cert, "ONCEMQ_TLS_KEY=" + key}
 	m := dep.bootstrap()
 	token := must(os.ReadFile(m.data() + "/admin.token"))(t)
-	api := admin.Client{Addr: m.adminAddr, Token: auth.Password(strings.TrimSpace(string(token)))}
+	api := adminapi.Client{Addr: m.adminAddr, Token: auth.Password(strings.TrimSpace(string(token)))}
 	wantRefusals := func(want int) {
 		t.Helper()
 		resp := must(api.Open(t.Context(), "GET", "/metrics", nil))(t)

@@ -24,7 +24,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -59,7 +59,7 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 		for method, op := range spec.Paths.Value(path).Operations() {
 			n.put(nil, "queues", "x")
 			n.put(grants{}, "policies", "x")
-			n.put(admin.Access{}, "roles", "x")
+			n.put(adminapi.Access{}, "roles", "x")
 			n.put(map[string]any{"password": nil}, "users", "x")
 			permission, to := op.Extensions["x-permission"].(string), op.Extensions["x-permission-on"].(string)
 			if strings.Contains(path, "/bridge") && method != "GET" && (permission != "manage" || to != "$cluster") {
@@ -69,12 +69,12 @@ func TestAccessTableOfTheAPI(t *testing.T) {
 				if to != "each" { // the user has the permission, but on another address
 					lacks[map[bool]string{true: "#", false: "y"}[to == "$cluster"]] = command.AllPerms.Names()
 				}
-				n.put(admin.Access{Grants: lacks}, "users", "without", "access")
+				n.put(adminapi.Access{Grants: lacks}, "users", "without", "access")
 				needed := []string{permission}
 				if strings.HasSuffix(path, "/replays") { // they also read the history, and send
 					needed = append(needed, "browse", "send")
 				}
-				n.put(admin.Access{Grants: grants{map[bool]string{true: to, false: "x"}[to == "$cluster"]: needed}},
+				n.put(adminapi.Access{Grants: grants{map[bool]string{true: to, false: "x"}[to == "$cluster"]: needed}},
 					"users", "with", "access")
 			}
 			url := strings.NewReplacer("{name}", "x", "{id}", "1", "{action}", "commit").Replace(path)
@@ -190,7 +190,7 @@ func TestAccessTableOfAMQP(t *testing.T) {
 	} {
 		var errs [2]error
 		for i, g := range []grants{tc.without, tc.with} {
-			n.put(admin.Access{Grants: g}, "users", "u", "access")
+			n.put(adminapi.Access{Grants: g}, "users", "u", "access")
 			c, s := n.session(t, "u")
 			errs[i] = tc.do(c, s)
 			_ = c.Close(ctx)
@@ -265,7 +265,7 @@ func TestAPIAcceptsOnlyValidTokensAndCertificates(t *testing.T) {
 	}
 	noCertificate := must(certs.Client(n.ca.File, "", ""))
 	over := auth.Password(strings.TrimSpace(sh(t, "oncemq token add ops.example.org over --expires 1ns")))
-	for name, c := range map[string]admin.Client{
+	for name, c := range map[string]adminapi.Client{
 		"in: a token": {TLS: noCertificate, Token: token}, "in: a certificate": {TLS: as(n.ca, "ops.example.org")},
 		"no token": {TLS: noCertificate}, "the node's own token": {TLS: noCertificate, Token: n.api.Token},
 		"an expired token":         {TLS: noCertificate, Token: over},

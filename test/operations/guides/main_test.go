@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs/certstest"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -128,7 +128,7 @@ const password = "canary-7f3a9c1e"
 type node struct {
 	*exec.Cmd
 	ca  *certstest.CA
-	api admin.Client // uses the node's own admin token
+	api adminapi.Client // uses the node's own admin token
 }
 
 func start(t *testing.T, settings ...string) *node {
@@ -149,7 +149,7 @@ func start(t *testing.T, settings ...string) *node {
 		}
 	})
 	sh(t, "oncemq check ready --wait 2m")
-	n.api = admin.Client{
+	n.api = adminapi.Client{
 		Addr:  "127.0.0.1:8161",
 		Token: auth.Password(strings.TrimSpace(string(must(os.ReadFile("oncemq-data/admin.token"))))),
 	}
@@ -157,16 +157,16 @@ func start(t *testing.T, settings ...string) *node {
 }
 
 func (n *node) put(body any, path ...string) {
-	check(n.api.Call(ctx, http.MethodPut, admin.Path(path...), body, nil))
+	check(n.api.Call(ctx, http.MethodPut, adminapi.Path(path...), body, nil))
 }
 
 // user creates a user with the test's password, and returns an admin client with that user's token.
-func (n *node) user(name string, roles ...string) admin.Client {
+func (n *node) user(name string, roles ...string) adminapi.Client {
 	n.put(map[string]string{"password": password}, "users", name)
-	n.put(admin.Access{Roles: roles}, "users", name, "access")
-	var token admin.Token
-	check(n.api.Call(ctx, http.MethodPost, admin.Path("users", name, "tokens", "t"), nil, &token))
-	return admin.Client{Addr: n.api.Addr, Token: auth.Password(token.Token)}
+	n.put(adminapi.Access{Roles: roles}, "users", name, "access")
+	var token adminapi.Token
+	check(n.api.Call(ctx, http.MethodPost, adminapi.Path("users", name, "tokens", "t"), nil, &token))
+	return adminapi.Client{Addr: n.api.Addr, Token: auth.Password(token.Token)}
 }
 
 // config returns the settings of a client that keeps its connection however slow the node is.

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/testkit"
 )
 
@@ -165,18 +165,18 @@ func TestSystemdGetsReadyAndWatchdogNotifications(t *testing.T) {
 func TestETags(t *testing.T) {
 	n := start(t)
 	for path, bodies := range map[string][2]string{
-		admin.Path("roles", "r"): {`{}`, `{"grants":{"q":["send"]}}`}, admin.Path("policies", "a.#"): {`{}`, `{"max-ttl":5}`},
+		adminapi.Path("roles", "r"): {`{}`, `{"grants":{"q":["send"]}}`}, adminapi.Path("policies", "a.#"): {`{}`, `{"max-ttl":5}`},
 	} {
 		first, second := json.RawMessage(bodies[0]), json.RawMessage(bodies[1])
 		check(n.api.OnlyNew().Call(ctx, "PUT", path, first, nil))
 		cached := n.api
 		cached.Header = http.Header{"If-None-Match": {must(n.api.Open(ctx, "HEAD", path, nil)).Header.Get("ETag")}}
 		got := []int{
-			admin.StatusOf(cached.Call(ctx, "GET", path, nil, nil)),
-			admin.StatusOf(n.api.OnlyNew().Call(ctx, "PUT", path, first, nil)),
-			admin.StatusOf(n.api.Edit(ctx, path, nil,
+			adminapi.StatusOf(cached.Call(ctx, "GET", path, nil, nil)),
+			adminapi.StatusOf(n.api.OnlyNew().Call(ctx, "PUT", path, first, nil)),
+			adminapi.StatusOf(n.api.Edit(ctx, path, nil,
 				func() (any, error) { return first, n.api.Call(ctx, "PUT", path, second, nil) })),
-			admin.StatusOf(cached.Call(ctx, "GET", path, nil, nil)),
+			adminapi.StatusOf(cached.Call(ctx, "GET", path, nil, nil)),
 		}
 		if !slices.Equal(got, []int{304, 412, 412, 0}) {
 			t.Errorf("%s: %v", path, got)
@@ -191,13 +191,13 @@ func TestManyQueues(t *testing.T) {
 	var making sync.WaitGroup
 	for worker := range 16 {
 		making.Go(func() {
-			for i := worker; i <= admin.MaxPage; i += 16 {
+			for i := worker; i <= adminapi.MaxPage; i += 16 {
 				n.put(nil, "queues", fmt.Sprintf("orders.%05d", i*7919%10001))
 			}
 		})
 	}
 	making.Wait()
-	all, total, err := admin.List[admin.Queue](ctx, n.api, "/api/v1/queues", "queues", url.Values{"sort": {"-name"}})
+	all, total, err := adminapi.List[adminapi.Queue](ctx, n.api, "/api/v1/queues", "queues", url.Values{"sort": {"-name"}})
 	if err != nil || total != 10001 || len(all) != total || all[10000].Name != "orders.00000" {
 		t.Fatal(len(all), total, err)
 	}

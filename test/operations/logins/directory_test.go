@@ -15,6 +15,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/security/certs"
@@ -40,7 +41,7 @@ func (c *secured) console(user string) func() string {
 	jar, err := cookiejar.New(nil)
 	c.must(err)
 	csrf := ""
-	call := func(method, body string) (id admin.Identity) {
+	call := func(method, body string) (id adminapi.Identity) {
 		r, err := http.NewRequest(method, "http://"+c.nodes[0].admin+"/api/v1/session", strings.NewReader(body))
 		c.must(err)
 		r.Header = http.Header{"Content-Type": {"application/json"}, admin.CSRFHeader: {csrf}}

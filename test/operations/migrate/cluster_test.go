@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
@@ -112,11 +112,11 @@ func apply(t *testing.T, written *definitions.File) *state.Machine {
 	must(input.JSON(text, &file))
 	var commands []command.Command
 	for pattern, settings := range file.Policies {
-		values, err := admin.ParsePolicy(pattern, settings)
+		values, err := adminapi.ParsePolicy(pattern, settings)
 		must(err)
 		commands = append(commands, &command.PolicyPut{Pattern: pattern, Values: values})
 	}
-	for i, subjects := range []map[string]admin.Access{file.Roles, file.Users} {
+	for i, subjects := range []map[string]adminapi.Access{file.Roles, file.Users} {
 		for name, access := range subjects {
 			parsed, err := access.Parse()
 			must(err)

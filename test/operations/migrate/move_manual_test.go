@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/migrate"
 	"github.com/oncemq/oncemq/internal/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -21,13 +21,13 @@ const bridgePoll = 250 * time.Millisecond
 
 func (r *run) api(method string, body, answer any, path ...string) {
 	r.t.Helper()
-	r.check(admin.Call(r.t.Context(), r.node.Nodes[0].Admin, method, admin.Path(path...), body, answer))
+	r.check(adminapi.Call(r.t.Context(), r.node.Nodes[0].Admin, method, adminapi.Path(path...), body, answer))
 }
 
 func (r *run) cli(args ...string) { cluster.CLI(r.t, r.node.Nodes[0].Admin, "", args...) }
 
 func (r *run) newQueues() (all []held) {
-	var list struct{ Queues []admin.Queue }
+	var list struct{ Queues []adminapi.Queue }
 	r.api(http.MethodGet, nil, &list, "queues")
 	for _, q := range list.Queues {
 		all = append(all, held{Name: q.Name, Depth: int(q.Depth), Busy: q.Consumers > 0 || q.InFlight > 0})
@@ -35,8 +35,8 @@ func (r *run) newQueues() (all []held) {
 	return all
 }
 
-func (r *run) bridges() []admin.Bridge {
-	var list struct{ Bridges []admin.Bridge }
+func (r *run) bridges() []adminapi.Bridge {
+	var list struct{ Bridges []adminapi.Bridge }
 	r.api(http.MethodGet, nil, &list, "bridges")
 	return list.Bridges
 }
@@ -94,7 +94,7 @@ func (r *run) addBridge(q held) {
 	if q.Address != q.Name {
 		from = q.Address + "::" + q.Name
 	}
-	spec := admin.BridgeSpec{
+	spec := adminapi.BridgeSpec{
 		From: "amqp://" + r.oldPorts["amqp"] + "/" + from, To: q.Name, SkipRoutes: true, RequireBody: r.broker == "activemq",
 	}
 	renamed := slices.IndexFunc(r.queues, func(known queue) bool { return known.address.Name == q.Name })
@@ -128,7 +128,7 @@ func (r *run) finishBridges() {
 		r.api(http.MethodPut, b.BridgeSpec, nil, "bridges", b.Name)
 	}
 	r.awaitBridges("the bridges are done", func() bool {
-		return !slices.ContainsFunc(r.bridges(), func(b admin.Bridge) bool { return b.State != "done" })
+		return !slices.ContainsFunc(r.bridges(), func(b adminapi.Bridge) bool { return b.State != "done" })
 	})
 	for _, b := range r.bridges() {
 		r.api(http.MethodDelete, nil, nil, "bridges", b.Name)

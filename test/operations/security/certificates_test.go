@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // refusing returns the TLS listeners that refuse a client which has the right password.
@@ -78,8 +78,8 @@ func TestConnectionsShowTheirTLSAndTheirLogin(t *testing.T) {
 	must(n.logIn("app", n.password))
 	credentials := oncemq.Credentials{User: "app", Password: n.password}
 	must(dial(t, "amqp://"+n.settings["listen"], oncemq.Config{Credentials: credentials}))
-	var list struct{ Connections []admin.Connection }
-	check(n.api("app", n.password).Call(t.Context(), "GET", admin.Path("connections")+"?sort=login", nil, &list))
+	var list struct{ Connections []adminapi.Connection }
+	check(n.api("app", n.password).Call(t.Context(), "GET", adminapi.Path("connections")+"?sort=login", nil, &list))
 	got := ""
 	for _, c := range list.Connections {
 		got += c.Login + "/" + c.TLS + "/" + c.Certificate + ";"

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
 	"github.com/oncemq/oncemq/internal/security/auth"
@@ -155,14 +155,14 @@ func (n *node) awaitWarnings(count int) {
 	n.await(fmt.Sprint(count, " warnings"), func() bool { return len(n.status().Warnings) == count })
 }
 
-func (n *node) status() (status admin.Status) {
-	check(n.api("app", n.password).Call(n.t.Context(), "GET", admin.Path("status"), nil, &status))
+func (n *node) status() (status adminapi.Status) {
+	check(n.api("app", n.password).Call(n.t.Context(), "GET", adminapi.Path("status"), nil, &status))
 	return status
 }
 
 // api returns a client for a user and its password, or for a token if user is empty.
-func (n *node) api(user, secret string) admin.Client {
-	return admin.Client{Addr: n.settings["admin"], User: user, Token: auth.Password(secret)}
+func (n *node) api(user, secret string) adminapi.Client {
+	return adminapi.Client{Addr: n.settings["admin"], User: user, Token: auth.Password(secret)}
 }
 
 func (n *node) tls(cert, key string) *tls.Config {

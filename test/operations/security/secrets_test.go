@@ -19,7 +19,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -129,7 +129,7 @@ func startWithSecrets(t *testing.T, all secrets) *node {
 		"admin": all["first password"], "old": all["digest password"], "anna": slapd.Password, "shop": accessToken,
 	} {
 		must(n.logIn(user, secret))
-		check(n.api(user, secret).Call(t.Context(), "GET", admin.Path("status"), nil, nil))
+		check(n.api(user, secret).Call(t.Context(), "GET", adminapi.Path("status"), nil, nil))
 		want(t, failure(n.logIn(user, secret+"-mistyped")), "wrong")
 	}
 	check(os.WriteFile(filepath.Join(more["bridge-secrets"], "link"), []byte(n.password), 0o600))
@@ -144,7 +144,7 @@ func (n *node) issueTokens(all secrets) {
 	token, _, err := cluster.Run(n.t, "", "token", "add", "app", "laptop", "-c", n.config)
 	check(err)
 	all["API token"] = lastPart(token)
-	check(n.api("", strings.TrimSpace(token)).Call(n.t.Context(), "GET", admin.Path("status"), nil, nil))
+	check(n.api("", strings.TrimSpace(token)).Call(n.t.Context(), "GET", adminapi.Path("status"), nil, nil))
 
 	token, _, err = cluster.Run(n.t, "", "cluster", "token", "--replace", "mq1", "-c", n.config)
 	check(err)
@@ -153,7 +153,7 @@ func (n *node) issueTokens(all secrets) {
 	all["join token's secret"] = string(join.Secret[:])
 
 	login := strings.NewReader(fmt.Sprintf(`{"user":"app","password":%q}`, n.password))
-	answer := must(http.Post("http://"+n.settings["admin"]+admin.Path("session"), "application/json", login))
+	answer := must(http.Post("http://"+n.settings["admin"]+adminapi.Path("session"), "application/json", login))
 	all["session cookie"] = answer.Cookies()[0].Value
 	check(answer.Body.Close())
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
 )
@@ -35,7 +35,7 @@ func TestNoSenderCanPoseAsAnother(t *testing.T) {
 	api := n.api("eve", n.password)
 	properties := message.AppendProperties(nil, &message.Properties{UserID: []byte("boss")})
 	symbolic := message.AppendData(slices.Concat([]byte("\x00\xa3\x14amqp:properties:list"), properties[3:]), nil)
-	check(api.Call(ctx, "POST", admin.Path("queues", "pay.api", "messages"), admin.Send{Encoded: symbolic}, nil))
+	check(api.Call(ctx, "POST", adminapi.Path("queues", "pay.api", "messages"), adminapi.Send{Encoded: symbolic}, nil))
 
 	for queue, sender := range map[string]string{
 		"pay.stomp": "eve", "pay.amqp": "eve", "pay.api": "eve", "pay.bridge": command.BridgePrincipal,
@@ -45,7 +45,7 @@ func TestNoSenderCanPoseAsAnother(t *testing.T) {
 			t.Errorf("%s: the sender is %q, want %q", queue, got, sender)
 		}
 	}
-	want(t, fmt.Sprint(api.Call(ctx, "DELETE", admin.Path("policies", "pay.#"), nil, nil)), "stamp-sender")
-	trusting := admin.Settings{"stamp-sender": false}
-	want(t, fmt.Sprint(api.Call(ctx, "PUT", admin.Path("policies", "plain"), trusting, nil)), "stamp-sender")
+	want(t, fmt.Sprint(api.Call(ctx, "DELETE", adminapi.Path("policies", "pay.#"), nil, nil)), "stamp-sender")
+	trusting := adminapi.Settings{"stamp-sender": false}
+	want(t, fmt.Sprint(api.Call(ctx, "PUT", adminapi.Path("policies", "plain"), trusting, nil)), "stamp-sender")
 }

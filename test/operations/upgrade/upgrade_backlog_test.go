@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -70,8 +70,8 @@ func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 
 func delayedIn(t *testing.T, n *cluster.Node, queue string) int {
 	t.Helper()
-	var q admin.Queue
-	if err := admin.Call(t.Context(), n.Admin, http.MethodGet, admin.Path("queues", queue), nil, &q); err != nil {
+	var q adminapi.Queue
+	if err := adminapi.Call(t.Context(), n.Admin, http.MethodGet, adminapi.Path("queues", queue), nil, &q); err != nil {
 		t.Fatal(err)
 	}
 	return int(q.Delayed)

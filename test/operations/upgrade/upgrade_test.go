@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/admin"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/testkit"
@@ -167,10 +167,10 @@ func (u *upgrade) roll(binary string, nodes ...*cluster.Node) {
 func (u *upgrade) call(n *cluster.Node, method, path string, answer any) error {
 	ctx, cancel := context.WithTimeout(u.t.Context(), testkit.Patience)
 	defer cancel()
-	return admin.Call(ctx, n.Admin, method, path, nil, answer)
+	return adminapi.Call(ctx, n.Admin, method, path, nil, answer)
 }
 
-func (u *upgrade) status() (c admin.Cluster) {
+func (u *upgrade) status() (c adminapi.Cluster) {
 	u.t.Helper()
 	if err := u.call(u.Nodes[0], http.MethodGet, "/api/v1/cluster", &c); err != nil {
 		u.t.Fatal(err)
@@ -178,7 +178,7 @@ func (u *upgrade) status() (c admin.Cluster) {
 	return c
 }
 
-func (u *upgrade) finalize(n *cluster.Node) (f admin.Finalized, err error) {
+func (u *upgrade) finalize(n *cluster.Node) (f adminapi.Finalized, err error) {
 	err = u.call(n, http.MethodPost, "/api/v1/cluster/finalize", &f)
 	return f, err
 }

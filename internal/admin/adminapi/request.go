@@ -1,4 +1,4 @@
-package admin
+package adminapi
 
 import (
 	"bytes"
@@ -22,8 +22,8 @@ import (
 // ErrMayHaveApplied is wrapped by the error of a change that was sent but not answered, and is not safe to repeat.
 var ErrMayHaveApplied = errors.New("the request may have taken effect: check before you repeat it")
 
-// escapedColon stands for a colon in the name of HTTP Basic, which cannot have one.
-const escapedColon = "%3A"
+// EscapedColon stands for a colon in the name of HTTP Basic, which cannot have one.
+const EscapedColon = "%3A"
 
 // open makes one request to c.Addr. Errors of the connection, also while the body is read, are a *url.Error.
 func (c Client) open(ctx context.Context, method, path string, body any) (*http.Response, error) {
@@ -44,7 +44,7 @@ func (c Client) open(ctx context.Context, method, path string, body any) (*http.
 	if err := x.await(func() (err error) {
 		// No proxy and no redirect, because the request carries secrets. Without keep-alive, the transport never
 		// repeats a request by itself, and no connection is kept to a process that is about to be killed.
-		transport := c.transport
+		transport := c.Transport
 		if transport == nil {
 			transport = &http.Transport{DisableKeepAlives: true, TLSClientConfig: c.TLS}
 		}
@@ -111,10 +111,10 @@ func (c Client) newRequest(ctx context.Context, method, path string, body any) (
 	}
 	maps.Copy(req.Header, c.Header)
 	if body != nil {
-		req.Header.Set("Content-Type", jsonType)
+		req.Header.Set("Content-Type", JSONType)
 	}
 	if c.User != "" {
-		req.SetBasicAuth(strings.ReplaceAll(c.User, ":", escapedColon), string(c.Token))
+		req.SetBasicAuth(strings.ReplaceAll(c.User, ":", EscapedColon), string(c.Token))
 	} else if c.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+string(c.Token))
 	}

@@ -1,10 +1,11 @@
-package admin
+package adminapi
 
 import (
 	"errors"
 	"strconv"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 )
 
@@ -14,6 +15,11 @@ type EndMark struct {
 	incarnation uint64
 	// next has the first position after the mark for each priority that the queue had used.
 	next []uint64
+}
+
+// EndOf returns the present end of a queue, which has that incarnation.
+func EndOf(v *state.View, queue string, incarnation command.Incarnation) EndMark {
+	return EndMark{uint64(incarnation), v.NextPositions(queue)}
 }
 
 // Incarnation is that of the marked queue, or 0.

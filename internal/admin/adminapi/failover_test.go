@@ -1,4 +1,4 @@
-package admin
+package adminapi
 
 import (
 	"context"
@@ -39,7 +39,7 @@ func startMocks(t *testing.T, behaviours string) *mockNodes {
 			case behaviour == "frozen":
 				<-r.Context().Done()
 			case behaviour == "unready", behaviour == "fails" && !probe:
-				writeError(w, http.StatusServiceUnavailable, errors.New("no quorum"))
+				refuse(w, http.StatusServiceUnavailable, "no quorum")
 			case behaviour == "crashes" && !probe:
 				panic(http.ErrAbortHandler)
 			}

@@ -1,7 +1,8 @@
-package admin
+package adminapi
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -18,10 +19,11 @@ func TestCallDecodesResponsesAndHonoursItsContext(t *testing.T) {
 		if r.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("a body of type %q", r.Header.Get("Content-Type"))
 		}
-		_ = writeJSON(w, http.StatusCreated, Queue{Name: "q", Depth: 5})
+		w.WriteHeader(http.StatusCreated)
+		_ = json.NewEncoder(w).Encode(Queue{Name: "q", Depth: 5})
 	})
 	mux.HandleFunc("/no", func(w http.ResponseWriter, _ *http.Request) {
-		writeError(w, http.StatusConflict, errors.New("because"))
+		refuse(w, http.StatusConflict, "because")
 	})
 	mux.HandleFunc("/html", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", http.StatusBadGateway) })
 	mux.HandleFunc("/long", func(w http.ResponseWriter, _ *http.Request) {
@@ -49,4 +51,11 @@ func TestCallDecodesResponsesAndHonoursItsContext(t *testing.T) {
 	if err := Call(ctx, addr, http.MethodGet, "/hung", nil, nil); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("a hung node: %v", err)
 	}
+}
+
+// refuse answers as a node does when a request fails.
+func refuse(w http.ResponseWriter, code int, detail string) {
+	w.Header().Set("Content-Type", ProblemType)
+	w.WriteHeader(code)
+	_ = json.NewEncoder(w).Encode(Problem{Title: http.StatusText(code), Status: code, Detail: detail})
 }

@@ -1,4 +1,4 @@
-package admin
+package adminapi
 
 import (
 	"context"
@@ -62,8 +62,8 @@ type Client struct {
 	// others, so that each is asked once.
 	Recent *sync.Map
 
-	// transport, if not nil, replaces the network.
-	transport http.RoundTripper
+	// Transport, if not nil, replaces the network.
+	Transport http.RoundTripper
 }
 
 // Path escapes the parts and joins them to a path of the API.
