@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -37,9 +38,9 @@ func TestRemovalSparesAMessageThatArrivesAtTheLastMoment(t *testing.T) {
 		send := &command.Publish{Address: words[1], Message: message.AppendAMQPValue(nil, "m")}
 		b.must(send)
 		b.meanwhile = []command.Command{send}
-		b.wantStatus(http.StatusPreconditionFailed, method, adminapi.RemovingAtMost(path, 1), nil)
+		b.wantStatus(http.StatusPreconditionFailed, method, atMost(path, 1), nil)
 		b.wantStatus(http.StatusBadRequest, method, path+"?max-removed=few", nil)
-		if _, answer := b.request(method, adminapi.RemovingAtMost(path, 2), nil); !strings.Contains(answer, `"removed":2`) {
+		if _, answer := b.request(method, atMost(path, 2), nil); !strings.Contains(answer, `"removed":2`) {
 			t.Errorf("%s with room for both messages: %s", request, answer)
 		}
 	}
@@ -76,7 +77,7 @@ func TestConditionalPutLosesToAChangeThroughAnotherNode(t *testing.T) {
 
 func TestConditionsProposeNothingThatTheLastReleaseCannotRead(t *testing.T) {
 	b := newAdministeredBroker(t, command.Level10)
-	b.wantStatus(http.StatusOK, http.MethodDelete, adminapi.RemovingAtMost(adminapi.Path("queues", "s"), 0), nil)
+	b.wantStatus(http.StatusOK, http.MethodDelete, atMost(adminapi.Path("queues", "s"), 0), nil)
 	b.header = http.Header{"If-None-Match": {"*"}}
 	b.wantStatus(http.StatusCreated, http.MethodPut, adminapi.Path("policies", "x"), adminapi.Settings{"max-messages": 3})
 	b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, adminapi.Path("policies", "x"), adminapi.Settings{"max-messages": 3})
@@ -100,4 +101,9 @@ func TestStraySpacesAreRefusedUnlessTheyAreStored(t *testing.T) {
 		b.wantStatus(status, http.MethodPut, adminapi.Path("roles", name), object{})
 		b.wantStatus(status, http.MethodPost, adminapi.Path("queues", "t", "subscriptions"), adminapi.NewSubscription{Name: name})
 	}
+}
+
+// atMost adds the limit on removed messages to a path that has no query.
+func atMost(path string, messages int) string {
+	return fmt.Sprint(path, "?", adminapi.MaxRemoved, "=", messages)
 }

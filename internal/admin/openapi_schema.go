@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // lines returns the schema of lines of JSON. OpenAPI 3.0 cannot describe those, so the extension x-line-schema does.
@@ -82,7 +84,7 @@ func nullable(schema object) object {
 // its numbers: message positions use all 64 bits, so they do not fit int64.
 func (s schemas) define(t reflect.Type) object {
 	properties := object{}
-	for name, f := range fieldsOf(t) {
+	for name, f := range adminapi.JSONFields(t) {
 		schema := s.of(f.Type)
 		properties[name] = schema
 		if format := f.Tag.Get("format"); format != "" {

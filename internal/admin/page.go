@@ -117,7 +117,7 @@ func project(items reflect.Value, order []int, names string) (any, error) {
 
 // field returns the items' field with the given JSON name.
 func field(items reflect.Value, name string) (reflect.StructField, error) {
-	fields := fieldsOf(items.Type().Elem())
+	fields := adminapi.JSONFields(items.Type().Elem())
 	f, ok := fields[name]
 	if !ok {
 		return f, fmt.Errorf("there is no field %.100q; the fields are %s",
@@ -225,15 +225,4 @@ func condition(items reflect.Value, where string) (func(int) bool, error) {
 	}
 	sign := map[string]int{"<": -1, ">": 1}[m[2]]
 	return func(i int) bool { return (cells[i].compare(want) == sign) != (m[2] == "!=") }, err
-}
-
-// fieldsOf returns a struct's fields by their JSON names.
-func fieldsOf(t reflect.Type) map[string]reflect.StructField {
-	fields := map[string]reflect.StructField{}
-	for _, f := range reflect.VisibleFields(t) {
-		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
-			fields[name] = f
-		}
-	}
-	return fields
 }

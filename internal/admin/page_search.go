@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 )
 
@@ -14,7 +15,7 @@ func search(items reflect.Value, text string) func(int) bool {
 	text = strings.ToLower(strings.TrimSpace(text))
 	isPattern := pattern.HasWildcard(text)
 	var paths [][]int
-	for name, f := range fieldsOf(items.Type().Elem()) {
+	for name, f := range adminapi.JSONFields(items.Type().Elem()) {
 		kind := f.Type.Kind()
 		// Every address has the kind "queue" or "topic", which would make a search for those words useless.
 		if name != "kind" && (kind == reflect.String || kind == reflect.Map || f.Type == reflect.TypeFor[[]string]()) {

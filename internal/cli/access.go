@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -24,17 +23,18 @@ must be granted by name. A connection that loses a permission is closed.`
 // editAccess changes the roles, grants or limits of the user in the first argument, and prints the result.
 func (c *call) editAccess(edit func(*adminapi.Access) error) error {
 	a := adminapi.Access{Grants: map[string][]string{}}
-	path := adminapi.Path("users", c.args[0], "access")
-	var err error
-	if !c.is("dry-run") {
-		err = c.api.Edit(c.Context(), path, &a, func() (any, error) { return &a, edit(&a) })
-	} else if err = c.get(path, &a); err == nil {
+	api, err := adminapi.GetUserAccess(c.args[0]).IfUnchanged(c.Context(), c.api, &a)
+	if err == nil {
 		err = edit(&a)
+	}
+	if err == nil && !c.is("dry-run") {
+		err = adminapi.PutUserAccess(c.args[0], a).Run(c.Context(), api)
 	}
 	if err != nil {
 		return err
 	}
-	return c.details(a, "roles grants limits")
+	f := adminapi.FieldsOf[adminapi.Access]()
+	return c.details(a, columnsOf(&f.Roles, &f.Grants, &f.Limits))
 }
 
 // addGrants parses arguments of the form PATTERN=PERMISSION,PERMISSION into a. Those with the same pattern add up.
@@ -86,76 +86,67 @@ func listGrants(c *call, address, right string) error {
 		return fmt.Errorf("%w: there is no permission %q; the permissions are %s",
 			config.ErrUsage, right, command.AllPerms)
 	}
-	rows, _, err := adminapi.List[adminapi.Granted](c.Context(), c.api, adminapi.Path("users", c.args[0], "permissions"),
-		"grants", url.Values{"address": {address}, "where": {"permissions~" + right}})
+	f, grants := adminapi.FieldsOf[adminapi.Granted](), adminapi.ListUserPermissions(c.args[0])
+	rows, err := list(c, grants, adminapi.OnAddress(address), adminapi.Matches(&f.Permissions, right))
 	switch {
 	case err != nil:
 		return err
 	case len(rows) == 0 && address != "":
-		return cmp.Or(c.printResult(object{"grants": rows}, "denied: %s has no matching grant", c.args[0]), errCheck)
+		return cmp.Or(c.printResult(object{grants.Key(): rows}, "denied: %s has no matching grant", c.args[0]), errCheck)
 	}
-	return c.table("grants", rows, "pattern permissions of")
+	return c.table(grants.Key(), rows, columnsOf(&f.Pattern, &f.Permissions, &f.Of))
 }
 
 func roleCommand() *cobra.Command {
+	f := adminapi.FieldsOf[adminapi.Role]()
+	columns := columnsOf(&f.Name, &f.Builtin, &f.Grants)
 	return noun("role", "Manage roles: named sets of grants\nThe roles admin, client and monitor are built in. "+
 		"Assign roles with \"oncemq user roles\".",
-		lister("roles", "List the roles", "name builtin grants"),
-		inspector("ROLE", "role", "roles", "name", "name builtin grants"),
+		lister(adminapi.ListRoles(), "List the roles", columns),
+		inspector("ROLE", "role", adminapi.ListRoles(), columns),
 		withNew(onCluster("set ROLE GRANT...", "Create a role, or replace all its grants\n"+aboutGrants, func(c *call) error {
 			a := adminapi.Access{Grants: map[string][]string{}}
 			err := addGrants(&a, c.args[1:])
 			if err == nil {
-				err = c.put("role", adminapi.Path("roles", c.args[0]), a)
+				err = put(c, "role", adminapi.PutRole(c.args[0], a))
 			}
 			if err != nil {
 				return err
 			}
-			return c.details(a, "grants")
+			return c.details(a, columnsOf(&f.Grants))
 		})),
-		destructive(onCluster("rm ROLE", "Delete a role that no user has",
-			func(c *call) error { return c.remove("role", "roles", "name") })))
+		destructive(onCluster("rm ROLE", "Delete a role that no user has", func(c *call) error {
+			return removeItem(c, "role", adminapi.ListRoles(), &f.Name, adminapi.DeleteRole(c.args[0]))
+		})))
 }
 
-// withNew adds --new to a command, for call.put.
+// withNew adds --new to a command, for put.
 func withNew(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("new", false, "only create it; fail if it exists")
 	return c
 }
 
-// put creates or replaces the object at path. With --new it refuses to replace one.
-func (c *call) put(kind, path string, body any) error {
+// put sends a request that creates or replaces an object. With --new it refuses to replace one.
+func put[T any](c *call, kind string, r adminapi.Request[T]) error {
 	if !c.is("new") {
-		return c.do(http.MethodPut, path, body, nil)
+		return tell(c, r)
 	}
-	err := c.api.OnlyNew().Call(c.Context(), http.MethodPut, path, body, nil)
+	err := r.Run(c.Context(), c.api.OnlyNew())
 	if adminapi.StatusOf(err) == http.StatusPreconditionFailed {
 		return fmt.Errorf("%s %s already exists, and was not changed; leave out --new to replace it", kind, c.args[0])
 	}
 	return err
 }
 
-// remove deletes the item of a list whose field equals the first argument.
-func (c *call) remove(kind, list, field string) error {
-	what := kind + " " + c.args[0]
-	if c.is("dry-run") {
-		if _, err := findOne[object](c, what, list, field+"="+c.args[0]); err != nil {
-			return err
-		}
-	}
-	return c.change(http.MethodDelete, adminapi.Path(list, c.args[0]), what, "deleted")
-}
-
 func tokenCommand() *cobra.Command {
-	path := func(c *call) string { return adminapi.Path("users", c.args[0], "tokens", c.args[1]) }
 	add := onCluster("add USER NAME", "Create an API token and print it once; replaces a token of the same name",
 		func(c *call) error {
-			var t adminapi.Token
-			want := object{}
+			var want adminapi.LifetimeBody
 			if c.Flags().Changed("expires") {
-				want["lifetime"] = c.text("expires")
+				want.Lifetime = c.text("expires")
 			}
-			if err := c.do(http.MethodPost, path(c), want, &t); err != nil {
+			t, err := ask(c, adminapi.CreateAPIToken(c.args[0], c.args[1], want))
+			if err != nil {
 				return err
 			}
 			return c.printResult(t, "%s", t.Token)
@@ -164,13 +155,14 @@ func tokenCommand() *cobra.Command {
 	return noun("token", "Manage API tokens for the admin API\nA token has the permissions of its user. "+
 		"The cluster stores only its hash.", add,
 		onCluster("ls USER", "List a user's tokens", func(c *call) error {
-			u, err := findOne[adminapi.User](c, "user "+c.args[0], "users", "name="+c.args[0])
+			user, f := adminapi.FieldsOf[adminapi.User](), adminapi.FieldsOf[adminapi.Token]()
+			u, err := findOne(c, "user "+c.args[0], adminapi.ListUsers(), adminapi.Is(&user.Name, c.args[0]))
 			if err != nil {
 				return err
 			}
-			return c.table("tokens", u.Tokens, "name expires")
+			return c.table(adminapi.Key(&user.Tokens), u.Tokens, columnsOf(&f.Name, &f.Expires))
 		}),
 		destructive(onCluster("rm USER NAME", "Revoke an API token", func(c *call) error {
-			return c.change(http.MethodDelete, path(c), "token "+c.args[1]+" of "+c.args[0], "revoked")
+			return change(c, adminapi.RevokeAPIToken(c.args[0], c.args[1]), "token "+c.args[1]+" of "+c.args[0], "revoked")
 		})))
 }

@@ -7,22 +7,12 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-// addressPath returns the API path of an address, or of a part of it, for a request that must fail unless the
-// address is of the given kind.
-func addressPath(kind, name string, part ...string) string {
-	return adminapi.Path(append([]string{"queues", name}, part...)...) + "?kind=" + kind
-}
-
 // queue returns the address of that name, whether it is a queue or a topic.
-func (c *call) queue(name string) (q adminapi.Queue, err error) {
-	err = c.get(adminapi.Path("queues", name), &q)
-	return q, err
-}
+func (c *call) queue(name string) (adminapi.Queue, error) { return ask(c, adminapi.GetQueue(name)) }
 
 // address returns the address of that name, which must be of the given kind.
-func (c *call) address(kind, name string) (q adminapi.Queue, err error) {
-	err = c.get(addressPath(kind, name), &q)
-	return q, err
+func (c *call) address(kind, name string) (adminapi.Queue, error) {
+	return ask(c, adminapi.GetQueue(name).With(adminapi.OfKind(kind)))
 }
 
 // peek is like address, but returns nil if the user may not view the address. The user may still be allowed to change
@@ -55,7 +45,7 @@ func (c *call) deleteAddress(kind, name string) error {
 		return err
 	}
 	c.warnIfKept(q)
-	return c.removeMessages(http.MethodDelete, addressPath(kind, name), "deleted", depthOf(q))
+	return c.removeMessages(adminapi.DeleteQueue(name).With(adminapi.OfKind(kind)), "deleted", depthOf(q))
 }
 
 // purgeAddress removes the messages that no consumer holds, in one step.
@@ -85,7 +75,7 @@ func (c *call) purgeAddress(kind, name string) error {
 		}
 	}
 	c.warnIfKept(q)
-	return c.removeMessages(http.MethodPost, addressPath(kind, name, "purge"), "purged", said)
+	return c.removeMessages(adminapi.PurgeQueue(name).With(adminapi.OfKind(kind)), "purged", said)
 }
 
 func (c *call) printDryRun(name, done string, messages uint64) error {
@@ -102,22 +92,22 @@ func depthOf(q *adminapi.Queue) *uint64 {
 
 // doRemoval makes a request that removes messages. If there are more than the user was told, it asks again. said is nil
 // if the user has agreed to an unknown number.
-func (c *call) doRemoval(method, path string, said *uint64, answer any) error {
+func (c *call) doRemoval(r adminapi.Request[adminapi.Done], said *uint64) (adminapi.Done, error) {
 	if said != nil && c.guardsLoss() {
-		err := c.do(method, adminapi.RemovingAtMost(path, *said), nil, answer)
+		done, err := ask(c, r.With(adminapi.RemovingAtMost(*said)))
 		if adminapi.StatusOf(err) != http.StatusPreconditionFailed {
-			return err
+			return done, err
 		}
 		if err := c.confirmLoss(true, "More messages have arrived. Remove whatever is there?"); err != nil {
-			return err
+			return done, err
 		}
 	}
-	return c.do(method, path, nil, answer)
+	return ask(c, r)
 }
 
-func (c *call) removeMessages(method, path, done string, said *uint64) error {
-	var answer adminapi.Done
-	if err := c.doRemoval(method, path, said, &answer); err != nil {
+func (c *call) removeMessages(r adminapi.Request[adminapi.Done], done string, said *uint64) error {
+	answer, err := c.doRemoval(r, said)
+	if err != nil {
 		return err
 	}
 	return c.printResult(answer, "%s was %s: %d messages", answer.Name, done, answer.Removed)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -15,8 +14,8 @@ import (
 // stoppedWork returns what needs attention, without the alarms. An older node reports nothing. Another error is only a
 // warning, because the rest of a status is worth showing.
 func (c *call) stoppedWork() []attention.Concern {
-	all, _, err := adminapi.List[attention.Concern](c.Context(), c.api, adminapi.Path(adminapi.AttentionList), adminapi.AttentionList,
-		url.Values{"where": {"reason!=" + attention.ReasonAlarm}})
+	f := adminapi.FieldsOf[attention.Concern]()
+	all, err := list(c, adminapi.ListAttention(), adminapi.IsNot(&f.Reason, attention.ReasonAlarm))
 	if err != nil && adminapi.StatusOf(err) != http.StatusNotFound {
 		c.PrintErrln("warning: what needs attention is not checked:", err)
 	}

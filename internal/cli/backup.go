@@ -201,7 +201,11 @@ func noteBackup(c *cobra.Command, file string, info *backup.Info, stale bool) {
 func recordBackup(c *cobra.Command, info *backup.Info) error {
 	m := &info.Manifest
 	good := adminapi.GoodBackup{Cluster: fmt.Sprintf("%x", m.Cluster), Timeline: m.Timeline, Created: info.Made}
-	if err := callAPI(c, http.MethodPut, adminapi.Path("backup", "last"), good, nil); err != nil {
+	api, err := clientOf(c)
+	if err == nil {
+		err = adminapi.RecordBackup(good).Run(c.Context(), api)
+	}
+	if err != nil {
 		return fmt.Errorf("the backup is intact, but recording it failed: %w", err)
 	}
 	return nil

@@ -207,8 +207,8 @@ func (f *benchFlags) selectRawCluster(c *call) (err error) {
 		return fmt.Errorf("%w: bench raw needs nodes started with --dev, and their loopback admin addresses",
 			config.ErrUsage)
 	}
-	var cl adminapi.Cluster
-	if err := c.get(adminapi.Path("cluster"), &cl); err != nil {
+	cl, err := ask(c, adminapi.GetCluster())
+	if err != nil {
 		return err
 	}
 	f.Admin = c.api.Addrs()

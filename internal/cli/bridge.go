@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -17,27 +16,32 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-const bridgeColumns = "name state from to waiting oldest_s moved | error error_at node selector user password " +
-	"secret allow_cleartext until_empty require_body skip_routes text_as_bytes source_keeps_rejected await_target"
+func bridgeColumns() columns {
+	f := adminapi.FieldsOf[adminapi.Bridge]()
+	return columnsOf(&f.Name, &f.State, &f.From, &f.To, &f.Waiting, &f.Oldest, &f.Moved).
+		andWide(&f.Error, &f.ErrorAt, &f.Node, &f.Selector, &f.User, &f.Password, &f.Secret, &f.AllowCleartext,
+			&f.UntilEmpty, &f.RequireBody, &f.SkipRoutes, &f.TextAsBytes, &f.SourceKeepsRejected, &f.AwaitTarget)
+}
 
 func bridgeCommand() *cobra.Command {
 	remove := destructive(onCluster("rm NAME", `Remove a bridge
 It first asks both ends which messages in flight have crossed. A topic's subscription is deleted
 with the messages that wait in it. If an end was restored, messages in flight may stay at both ends.`, removeBridge))
 	remove.Flags().Bool("force", false, "do not wait for the other broker; messages in flight may stay at both ends")
-	ends := lister("bridge-ends", "List the sources and targets that other clusters' bridges have here",
-		"name user side connected moved held")
+	f := adminapi.FieldsOf[adminapi.BridgeEnd]()
+	ends := lister(adminapi.ListBridgeEnds(), "List the sources and targets that other clusters' bridges have here",
+		columnsOf(&f.Name, &f.User, &f.Side, &f.Connected, &f.Moved, &f.Held))
 	ends.Use = "ends [REGEXP]"
 	return noun("bridge", `Move messages to or from another cluster or broker
 Between OncemQ clusters, a bridge moves each message exactly once and in order.`,
-		addBridgeCommand(), setBridgeCommand(), lister("bridges", "List the bridges", bridgeColumns),
-		inspector("NAME", "bridge", "bridges", "name", bridgeColumns),
+		addBridgeCommand(), setBridgeCommand(), lister(adminapi.ListBridges(), "List the bridges", bridgeColumns()),
+		inspector("NAME", "bridge", adminapi.ListBridges(), bridgeColumns()),
 		onCluster("why NAME", "Explain what a bridge is doing, and what holds it up", explainBridge),
 		onCluster("pause NAME", "Stop a bridge; messages wait at its source", func(c *call) error {
-			return c.changeBridge(http.MethodPut, "/pause", "pausing", "paused")
+			return c.changeBridge(adminapi.PauseBridge(c.args[0]), "pausing", "paused")
 		}),
 		onCluster("resume NAME", "Start a bridge that is paused or done", func(c *call) error {
-			return c.changeBridge(http.MethodDelete, "/pause", "", "resumed")
+			return c.changeBridge(adminapi.ResumeBridge(c.args[0]), "", "resumed")
 		}),
 		destructive(onCluster("reset NAME", `Let a bridge go on after a restore or forced recovery has halted it
 A restored source sends messages again that have crossed since its backup. A restored target lacks
@@ -45,17 +49,18 @@ the messages that crossed since its backup, and the bridge cannot send them agai
 			if err := c.confirm("Messages may be missing at the target, or arrive twice. Reset %s?", c.args[0]); err != nil {
 				return err
 			}
-			return c.changeBridge(http.MethodPost, "/reset", "", "reset")
+			return c.changeBridge(adminapi.ResetBridge(c.args[0]), "", "reset")
 		})), remove, ends,
 		destructive(onCluster("release END", `Forget a bridge of a cluster that is gone for good
 END is a name from "oncemq bridge ends". The messages that it holds return to their queue, although
 some may have crossed. Its subscription is deleted, with the messages that wait in it.
 If the bridge comes back, it halts.`, func(c *call) error {
 			question := fmt.Sprintf("Forget what bridge %s has moved, and delete its subscription", c.args[0])
-			if err := c.confirmUnsubscribe(question, "client="+c.args[0]); err != nil {
+			sub := adminapi.FieldsOf[adminapi.Subscription]()
+			if err := c.confirmUnsubscribe(question, adminapi.Is(&sub.Client, c.args[0])); err != nil {
 				return err
 			}
-			return c.change(http.MethodDelete, adminapi.Path("bridge-ends", c.args[0]), "bridge "+c.args[0], "released")
+			return change(c, adminapi.ReleaseBridgeEnd(c.args[0]), "bridge "+c.args[0], "released")
 		})))
 }
 
@@ -72,7 +77,7 @@ The command needs feature level 4.`, func(c *call) error {
 		if strings.Contains(c.text("from"), "://") && !c.Flags().Changed("skip-routes") {
 			c.warnOfBridgedRoutes(c.text("to"))
 		}
-		return c.putBridge(c.api.OnlyNew(), url.Values{}, adminapi.BridgeSpec{Selector: c.text("selector")}, "created")
+		return c.putBridge(c.api.OnlyNew(), adminapi.BridgeSpec{Selector: c.text("selector")}, "created")
 	})
 	c.Flags().StringP("selector", "s", "", "move only messages that match this JMS `SELECTOR`")
 	return withBridgeFlags(c)
@@ -80,7 +85,7 @@ The command needs feature level 4.`, func(c *call) error {
 
 // warnOfBridgedRoutes warns if a target has routes, because the other broker may have applied the same ones.
 func (c *call) warnOfBridgedRoutes(target string) {
-	routes, _, err := adminapi.List[adminapi.Route](c.Context(), c.api, adminapi.Path("routes"), "routes", nil)
+	routes, err := list(c, adminapi.ListRoutes())
 	if err == nil && slices.ContainsFunc(routes, func(r adminapi.Route) bool { return r.From == target }) {
 		c.PrintErrf("warning: the bridge's messages take the routes of %s; if the other broker has diverted them "+
 			"already, it needs --skip-routes\n", target)
@@ -91,15 +96,11 @@ func setBridgeCommand() *cobra.Command {
 	return withBridgeFlags(onCluster("set NAME", `Change a bridge's hosts or login
 Whatever you do not give stays as it is. The addresses and the selector cannot change.
 The bridge keeps its place, and its subscription passes to a new user.`, func(c *call) error {
-		var b adminapi.Bridge
-		if err := c.get(adminapi.Path("bridges", c.args[0]), &b); err != nil {
+		b, err := ask(c, adminapi.GetBridge(c.args[0]))
+		if err != nil {
 			return err
 		}
-		query := url.Values{}
-		if b.State == "removing" {
-			query.Set("removing", "true")
-		}
-		return c.putBridge(c.api, query, b.BridgeSpec, "changed")
+		return c.putBridge(c.api, b.BridgeSpec, "changed", adminapi.Removing.If(b.State == "removing"))
 	}))
 }
 
@@ -125,7 +126,7 @@ func withBridgeFlags(c *cobra.Command) *cobra.Command {
 }
 
 // putBridge stores spec, with the changes that the flags make.
-func (c *call) putBridge(api adminapi.Client, query url.Values, spec adminapi.BridgeSpec, done string) (err error) {
+func (c *call) putBridge(api adminapi.Client, spec adminapi.BridgeSpec, done string, with ...adminapi.Parameter) error {
 	want := adminapi.NewBridge{BridgeSpec: spec}
 	for flag, field := range map[string]*string{"from": &want.From, "to": &want.To, "user": &want.User} {
 		if c.Flags().Changed(flag) {
@@ -145,6 +146,7 @@ func (c *call) putBridge(api adminapi.Client, query url.Values, spec adminapi.Br
 			*field = c.is(flag)
 		}
 	}
+	var err error
 	if file := c.text("remote-ca"); file != "" {
 		want.CA, err = readSecret(c.Command, file, func(r io.Reader) (string, error) {
 			text, err := input.Read(r, input.MaxDefinitions)
@@ -162,12 +164,9 @@ func (c *call) putBridge(api adminapi.Client, query url.Values, spec adminapi.Br
 	if _, err := want.Parse(c.args[0]); err != nil {
 		return fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
-	if c.is("store-in-clear") {
-		query.Set("store-in-clear", "true")
-	}
-	var answer adminapi.Done
-	path := strings.TrimSuffix(adminapi.Path("bridges", c.args[0])+"?"+query.Encode(), "?")
-	if err := api.Call(c.Context(), http.MethodPut, path, want, &answer); err != nil {
+	with = append(with, adminapi.StoreInClear.If(c.is("store-in-clear")))
+	answer, err := adminapi.PutBridge(c.args[0], want).With(with...).Do(c.Context(), api)
+	if err != nil {
 		return err
 	}
 	if want.Password != "" {
@@ -177,8 +176,8 @@ func (c *call) putBridge(api adminapi.Client, query url.Values, spec adminapi.Br
 }
 
 func explainBridge(c *call) error {
-	var b adminapi.Bridge
-	if err := c.get(adminapi.Path("bridges", c.args[0]), &b); err != nil {
+	b, err := ask(c, adminapi.GetBridge(c.args[0]))
+	if err != nil {
 		return err
 	}
 	return show(c.Command, b, func(out io.Writer) error {
@@ -199,15 +198,17 @@ func explainBridge(c *call) error {
 }
 
 func removeBridge(c *call) error {
-	var b adminapi.Bridge
-	if err := c.get(adminapi.Path("bridges", c.args[0]), &b); err != nil {
+	b, err := ask(c, adminapi.GetBridge(c.args[0]))
+	if err != nil {
 		return err
 	}
 	question := fmt.Sprintf("Remove bridge %s from %s to %s", b.Name, b.From, b.To)
-	if err := c.confirmUnsubscribe(question, "name="+b.Name, "user="+command.BridgePrincipal); err != nil {
+	f := adminapi.FieldsOf[adminapi.Subscription]()
+	err = c.confirmUnsubscribe(question, adminapi.Is(&f.Name, b.Name), adminapi.Is(&f.User, command.BridgePrincipal))
+	if err != nil {
 		return err
 	}
-	err := c.changeBridge(http.MethodDelete, "?force="+c.text("force"), "removing", "removed")
+	err = c.changeBridge(adminapi.DeleteBridge(b.Name).With(adminapi.Force.If(c.is("force"))), "removing", "removed")
 	if err == nil && b.RemoteEnd != "" && (c.is("force") || b.State == "halted") {
 		c.PrintErrf("warning: the other broker may keep messages or a subscription for the client %s; "+
 			"in an OncemQ cluster, \"oncemq bridge release %[1]s\" frees them\n", b.RemoteEnd)
@@ -217,11 +218,12 @@ func removeBridge(c *call) error {
 
 // confirmUnsubscribe asks a question about a step that also deletes a bridge's subscription in this cluster, if where
 // selects one.
-func (c *call) confirmUnsubscribe(question string, where ...string) error {
+func (c *call) confirmUnsubscribe(question string, where ...adminapi.Parameter) error {
 	if !c.guardsLoss() {
 		return nil
 	}
-	found, err := list[adminapi.Subscription](c, "subscriptions", append(where, "depth>0")...)
+	f := adminapi.FieldsOf[adminapi.Subscription]()
+	found, err := list(c, adminapi.ListSubscriptions().With(where...), adminapi.IsPositive(&f.Depth))
 	switch {
 	case adminapi.StatusOf(err) == http.StatusForbidden:
 		return c.confirmLoss(true, "%s? You may not view how many messages its subscription has.", question)
@@ -237,18 +239,17 @@ func (c *call) confirmUnsubscribe(question string, where ...string) error {
 const settleTime = 15 * time.Second
 
 // changeBridge sends a request, and waits while the bridge is in the state meanwhile.
-func (c *call) changeBridge(method, suffix, meanwhile, done string) error {
-	name, path := c.args[0], adminapi.Path("bridges", c.args[0])
+func (c *call) changeBridge(r adminapi.Request[adminapi.Done], meanwhile, done string) error {
+	name := c.args[0]
 	if meanwhile == "" || c.is("dry-run") {
-		return c.change(method, path+suffix, "bridge "+name, done)
+		return change(c, r, "bridge "+name, done)
 	}
-	var answer adminapi.Done
-	if err := c.do(method, path+suffix, nil, &answer); err != nil {
+	answer, err := ask(c, r)
+	if err != nil {
 		return err
 	}
 	for until := time.Now().Add(settleTime); ; {
-		var b adminapi.Bridge
-		switch err := c.get(path, &b); {
+		switch b, err := ask(c, adminapi.GetBridge(name)); {
 		case err != nil && adminapi.StatusOf(err) != http.StatusNotFound:
 			return err
 		case b.State != meanwhile && b.State != "halted":

@@ -2,13 +2,8 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -92,29 +87,40 @@ func onNode(use, about string, run func(*call) error) *cobra.Command {
 }
 
 func remote(nodes reach, use, about string, run func(*call) error) *cobra.Command {
-	c := withTarget(local(use, about, func(c *call) (err error) {
-		if c.api, err = clientOf(c.Command); err != nil {
-			return err
-		}
-		return run(c)
-	}), nodes)
+	c := withTarget(local(use, about, nil), nodes)
+	c.RunE = connected(run)
 	c.ValidArgsFunction = complete
 	return c
+}
+
+// connected adapts a verb that uses the admin API to cobra.
+func connected(run func(*call) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		api, err := clientOf(c)
+		if err != nil {
+			return err
+		}
+		return run(&call{Command: c, args: args, api: api})
+	}
 }
 
 // complete is the shell completion for the next argument. It gets the candidate names from a node.
 func complete(c *cobra.Command, args []string, begun string) (names []string, _ cobra.ShellCompDirective) {
 	words := strings.Fields(c.Use)
 	word := strings.Trim(words[min(len(args)+1, len(words)-1)], "[].")
-	list := map[string]string{"QUEUE": "queues", "TO": "queues", "TOPIC": "queues", "ADDRESS": "queues", "USER": "users", "ROLE": "roles"}[word]
+	queues := adminapi.ListQueues().Rows()
+	list, isKnown := map[string]adminapi.Listing[object]{
+		"QUEUE": queues, "TO": queues, "TOPIC": queues, "ADDRESS": queues,
+		"USER": adminapi.ListUsers().Rows(), "ROLE": adminapi.ListRoles().Rows(),
+	}[word]
 	api, err := clientOf(c)
-	if list == "" || err != nil {
+	if !isKnown || err != nil {
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	api.Timeout = time.Second
-	all, _, _ := adminapi.List[adminapi.Done](c.Context(), api, adminapi.Path(list), list, url.Values{"where": {"name~^" + regexp.QuoteMeta(begun)}, "limit": {"200"}})
+	all, _ := list.With(adminapi.Where(nameKey+"~^"+regexp.QuoteMeta(begun)), adminapi.Limit(200)).All(c.Context(), api)
 	for _, x := range all {
-		names = append(names, x.Name)
+		names = append(names, fmt.Sprint(x[nameKey]))
 	}
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
@@ -136,37 +142,11 @@ func (c *call) number(flag string) uint64 {
 	return n
 }
 
-func (c *call) get(path string, answer any) error { return c.do(http.MethodGet, path, nil, answer) }
+// ask sends a request to the command's node, and returns the answer.
+func ask[T any](c *call, r adminapi.Request[T]) (T, error) { return r.Do(c.Context(), c.api) }
 
-func (c *call) do(method, path string, body, answer any) error {
-	return c.api.Call(c.Context(), method, path, body, answer)
-}
-
-// list returns all items of one of the API's lists that meet the conditions.
-func list[T any](c *call, name string, where ...string) ([]T, error) {
-	all, _, err := adminapi.List[T](c.Context(), c.api, adminapi.Path(name), name, url.Values{"where": where})
-	return all, err
-}
-
-// errNoItem is wrapped by the error of findOne if no item matches.
-var errNoItem = errors.New("there is no")
-
-// findOne returns the only item of a list that meets the conditions. what describes the item in errors.
-func findOne[T any](c *call, what, name string, where ...string) (v T, err error) {
-	all, err := list[T](c, name, where...)
-	switch {
-	case err != nil:
-		return v, err
-	case len(all) == 0:
-		// The commands of other nouns search these lists too.
-		lister := map[string]string{"subscriptions": "oncemq sub", "users": "oncemq user"}[name]
-		return v, fmt.Errorf("%w %s; see %s ls", errNoItem, what, cmp.Or(lister, c.Parent().CommandPath()))
-	case len(all) > 1:
-		return v, fmt.Errorf("%w: there are %d matches for %s: select one with the flags in --help",
-			config.ErrUsage, len(all), what)
-	}
-	return all[0], nil
-}
+// tell is ask for a request whose answer does not matter.
+func tell[T any](c *call, r adminapi.Request[T]) error { return r.Run(c.Context(), c.api) }
 
 // destructive adds --dry-run and --yes to a command.
 func destructive(c *cobra.Command) *cobra.Command {
@@ -175,67 +155,15 @@ func destructive(c *cobra.Command) *cobra.Command {
 }
 
 // change sends a request, unless this is a dry run, and prints "SUBJECT was DONE".
-func (c *call) change(method, path, subject, done string) error {
+func change[T any](c *call, r adminapi.Request[T], subject, done string) error {
 	if c.is("dry-run") {
 		return c.printResult(object{"name": c.args[0], "dry_run": true}, "%s would be %s", subject, done)
 	}
-	var answer object
-	if err := c.do(method, path, nil, &answer); err != nil {
+	answer, err := ask(c, r)
+	if err != nil {
 		return err
 	}
 	return c.printResult(answer, "%s was %s", subject, done)
-}
-
-// lister returns the ls command for one of the API's lists, such as queues or node/links. columns is as for
-// call.table.
-func lister(name, about, columns string, where ...string) *cobra.Command {
-	return listing(about, columns, where, func(c *call, query url.Values) (shown, total int, err error) {
-		return c.showList(name, columns, query)
-	})
-}
-
-// showList prints the items of one of the API's lists that query selects.
-func (c *call) showList(name, columns string, query url.Values) (shown, total int, err error) {
-	key := path.Base(name)
-	route := adminapi.Path(strings.Split(name, "/")...)
-	rows, total, err := adminapi.List[object](c.Context(), c.api, route, key, query)
-	if err != nil {
-		return 0, 0, err
-	}
-	return len(rows), total, c.table(key, rows, columns)
-}
-
-// listHelp ends the help text of every list command.
-const listHelp = "REGEXP filters on the first column. --where and --sort take the field names that -o json shows."
-
-// listing returns an ls command that turns its flags into a query. display fetches and prints the rows.
-func listing(
-	about, columns string, where []string, display func(*call, url.Values) (shown, total int, err error),
-) *cobra.Command {
-	var more []string
-	c := withWatch(onCluster("ls [REGEXP]", about+"\n"+listHelp,
-		func(c *call) error {
-			query := url.Values{"where": slices.Concat(where, more), "sort": {c.text("sort")}}
-			for _, re := range c.args {
-				query.Add("where", strings.Fields(columns)[0]+"~"+re)
-			}
-			if c.number("limit") > 0 {
-				query.Set("limit", c.text("limit"))
-			}
-			if usual, _, _ := strings.Cut(columns, "|"); c.text("output") == "table" || c.text("output") == "name" {
-				query.Set("fields", strings.Join(strings.Fields(usual), ","))
-			}
-			shown, total, err := display(c, query)
-			if err == nil && total > shown && !c.is("watch") {
-				c.PrintErrf("showing %d of %d; --limit 0 shows all\n", shown, total)
-			}
-			return err
-		}))
-	c.Flags().StringArrayVar(&more, "where", nil,
-		"show only rows that meet `CONDITION`, such as 'depth>0' or 'name~^orders'; may be repeated")
-	c.Flags().String("sort", "", "sort by `FIELD`; prefix it with - for descending order")
-	c.Flags().Uint("limit", 0, "show only the first `N` rows (default: all)")
-	return c
 }
 
 // withWatch adds --watch and --every to a command.

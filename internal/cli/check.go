@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -132,7 +131,7 @@ const probeQueue = "oncemq.probe"
 // checkProbe runs in the command rather than in the admin API, because it measures the whole path from this
 // machine.
 func checkProbe(c *call) adminapi.Finding {
-	if err := c.do(http.MethodPut, adminapi.Path("queues", probeQueue), nil, nil); err != nil {
+	if err := tell(c, adminapi.CreateQueue(probeQueue)); err != nil {
 		return diagnose.Failed(c.Name(), err)
 	}
 	began, id := time.Now(), "ID:"+rand.Text()

@@ -70,7 +70,7 @@ func rootCommand(stdout io.Writer) *cobra.Command {
 		}
 	}
 	group("Run", serveCommand(), demoCommand(), benchCommand(), configCommand(), clusterCommand())
-	group("Messages", queueCommand(), addressCommand(adminapi.KindTopic, topicColumns), subCommand(), msgCommand(),
+	group("Messages", queueCommand(), addressCommand(adminapi.KindTopic, topicColumns()), subCommand(), msgCommand(),
 		dlqCommand(), txCommand(), policyCommand(), routeCommand(), scheduleCommand(), bridgeCommand(), defCommand(),
 		migrateCommand())
 	group("Access", userCommand(), roleCommand(), grantCommand(), limitCommand(), tokenCommand())

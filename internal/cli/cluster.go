@@ -2,8 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
-	"math/bits"
 	"net/http"
 	"slices"
 	"strconv"
@@ -13,13 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/admin/attention"
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/input"
 )
-
-const memberColumns = "node name role state connections peer clients memory disk | level added version"
 
 func clusterCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -39,7 +32,7 @@ All commands except init, join and certify use the admin API of a running node.`
 		destructive(removeCommand()), transferCommand(), setTimeCommand(),
 		{
 			Use: "step-down", Short: "Move leadership to another node", Args: noArgs,
-			RunE: func(c *cobra.Command, _ []string) error { return moveLeader(c, "/api/v1/cluster/step-down", nil) },
+			RunE: connected(func(c *call) error { return moveLeader(c, adminapi.StepDown()) }),
 		},
 	}
 	for _, x := range remotes {
@@ -71,142 +64,13 @@ func someNodes(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// callAPI sends one request to the admin API.
-func callAPI(c *cobra.Command, method, path string, body, answer any) error {
-	api, err := clientOf(c)
-	if err != nil {
-		return err
-	}
-	return api.Call(c.Context(), method, path, body, answer)
-}
-
-func (c *call) writeMembers(out io.Writer, cl *adminapi.Cluster, resources []adminapi.Resources, columns string) error {
-	rows := viaJSON[[]object](cl.Members)
-	for i := range rows {
-		rows[i]["state"] = stateOf(&cl.Members[i], cl.Leader, resources)
-		rows[i]["clients"] = clientsOf(&cl.Members[i])
-		rows[i]["lag"] = lagText(cl.Members[i].Lag)
-		for _, r := range resources {
-			if r.Node == cl.Members[i].Node {
-				rows[i]["memory"], rows[i]["version"] = shareOf(r.MemoryUsed, r.MemoryLimit), r.Version
-				rows[i]["disk"] = shareOf(r.DiskTotal-r.DiskFree, r.DiskTotal)
-			}
-		}
-	}
-	return c.writeTable(out, rows, columns)
-}
-
-// shareOf formats two sizes in bytes as "used/total". It returns "" if the total is unknown.
-func shareOf(used, total uint64) string {
-	if total == 0 {
-		return ""
-	}
-	return byteSize(used) + "/" + byteSize(total)
-}
-
-func byteSize(n uint64) string {
-	power := min(max(bits.Len64(n)-1, 0)/10, 4)
-	unit := []string{"B", "KiB", "MiB", "GiB", "TiB"}[power]
-	return fmt.Sprintf("%.1f%s", float64(n)/float64(uint64(1)<<(10*power)), unit)
-}
-
-func clusterStatus(c *call) error {
-	var cl adminapi.Cluster
-	if err := c.get(adminapi.Path("cluster"), &cl); err != nil {
-		return c.withOwnView(err)
-	}
-	// The error is ignored: the members are worth showing without their resources, and an older node lacks the
-	// route.
-	resources, _, _ := adminapi.List[adminapi.Resources](c.Context(), c.api, adminapi.Path("cluster", adminapi.ResourcesList),
-		adminapi.ResourcesList, nil)
-	var status adminapi.Status
-	if err := c.get(adminapi.Path("status"), &status); err != nil {
-		return err
-	}
-	problems := c.stoppedWork()
-	answer := struct {
-		adminapi.Cluster
-		Resources []adminapi.Resources `json:"resources,omitempty"`
-		Alarms    []string             `json:"alarms,omitempty"`
-		Attention []attention.Concern  `json:"attention,omitempty"`
-	}{cl, resources, slices.Concat(status.Alarms, status.PeerAlarms), problems}
-	return show(c.Command, answer, func(out io.Writer) error {
-		if c.text("output") == "name" {
-			return c.writeMembers(out, &cl, nil, "name")
-		}
-		names := cl.Names()
-		_, _ = fmt.Fprintf(out, "cluster %s, timeline %d, leader %d, feature level %d%s\n",
-			cl.ID, cl.Timeline, cl.Leader, cl.Level, names.Legend(cl.Leader))
-		if cl.Supported > cl.Level {
-			fmt.Fprintf(out, "every member supports feature level %d; \"oncemq cluster finalize\" enables it, "+
-				"after which you cannot downgrade\n", cl.Supported)
-		}
-		columns := memberColumns
-		elsewhere := func(m adminapi.Member) bool { return m.Site != "" && m.Site != command.MainSite }
-		if slices.ContainsFunc(cl.Members, elsewhere) {
-			columns = siteColumns
-			_, _ = fmt.Fprintf(out, "the active site is %s\n", cl.Site)
-		}
-		if err := c.writeMembers(out, &cl, resources, columns); err != nil {
-			return err
-		}
-		if missing := status.Missing(); missing != "" {
-			_, _ = fmt.Fprintln(out, missing)
-		}
-		for _, alarm := range answer.Alarms {
-			legend := names.Legend(status.Node)
-			_, _ = fmt.Fprintf(out, "node %d reports: %s%s\n", status.Node, strings.TrimSuffix(alarm, legend), legend)
-		}
-		for _, t := range cl.Tokens {
-			replace := ""
-			if t.Replace != 0 {
-				replace = fmt.Sprintf(" (replaces node %d)", t.Replace)
-			}
-			_, _ = fmt.Fprintf(out, "unused join token%s, valid until %s%s\n",
-				replace, input.MomentText(t.Expires), names.Legend(t.Replace))
-		}
-		c.writeAttention(out, problems, 20)
-		return nil
-	})
-}
-
-// stateOf returns a member's entry in the column STATE.
-func stateOf(m *adminapi.Member, leader uint64, resources []adminapi.Resources) string {
-	s := "down"
-	switch {
-	case m.Up && m.Node == leader:
-		s = "leads"
-	case m.Up:
-		s = "up"
-	}
-	if adminapi.IsDrained(resources, m.Node) {
-		s += ", drained"
-	}
-	if m.Leaving {
-		s += ", leaving"
-	}
-	return s
-}
-
-// clientsOf returns a member's client URLs.
-func clientsOf(m *adminapi.Member) string {
-	var urls []string
-	if m.AMQP != "" {
-		urls = append(urls, "amqp://"+m.AMQP)
-	}
-	if m.AMQPS != "" {
-		urls = append(urls, "amqps://"+m.AMQPS)
-	}
-	return strings.Join(urls, " ")
-}
-
 // nodeID resolves a member's ID or name to its ID.
-func nodeID(c *cobra.Command, text string) (uint64, error) {
+func nodeID(c *call, text string) (uint64, error) {
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
 		return id, nil
 	}
-	var cl adminapi.Cluster
-	if err := callAPI(c, http.MethodGet, "/api/v1/cluster", nil, &cl); err != nil {
+	cl, err := ask(c, adminapi.GetCluster())
+	if err != nil {
 		return 0, err
 	}
 	var ids []uint64
@@ -227,13 +91,13 @@ func nodeID(c *cobra.Command, text string) (uint64, error) {
 func transferCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "transfer NODE", Short: "Move leadership to a node", Args: oneNode,
-		RunE: func(c *cobra.Command, args []string) error {
-			id, err := nodeID(c, args[0])
+		RunE: connected(func(c *call) error {
+			id, err := nodeID(c, c.args[0])
 			if err != nil {
 				return err
 			}
-			return moveLeader(c, "/api/v1/cluster/transfer", map[string]uint64{"to": id})
-		},
+			return moveLeader(c, adminapi.TransferLeadership(adminapi.TransferBody{To: id}))
+		}),
 	}
 }
 
@@ -246,44 +110,40 @@ voters is removed, three keep their vote and the fourth becomes a learner.
 
 Removal is permanent, and the member's data directory can no longer be used. Its machine can
 join again with an empty directory.`,
-		RunE: removeMembers,
+		RunE: connected(removeMembers),
 	}
 }
 
-func removeMembers(c *cobra.Command, args []string) error {
+func removeMembers(c *call) error {
 	var ids []uint64
-	for _, a := range args {
+	for _, a := range c.args {
 		id, err := nodeID(c, a)
 		if err != nil {
 			return err
 		}
 		ids = append(ids, id)
 	}
-	x := &call{Command: c}
-	if err := x.confirmRemaining(ids); err != nil {
+	if err := c.confirmRemaining(ids); err != nil {
 		return err
 	}
 	names := namesOf(c) // afterwards the members may be gone
-	if x.is("dry-run") {
-		return x.printResult(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster%s",
+	if c.is("dry-run") {
+		return c.printResult(object{"leaving": ids, "dry_run": true}, "nodes %v would be removed from the cluster%s",
 			ids, names.Legend(ids...))
 	}
-	var answer struct {
-		Leaving []uint64 `json:"leaving"`
-	}
-	if err := callAPI(c, http.MethodPost, "/api/v1/cluster/remove", map[string][]uint64{"nodes": ids},
-		&answer); err != nil {
+	answer, err := ask(c, adminapi.RemoveMembers(adminapi.RemoveBody{Nodes: ids}))
+	if err != nil {
 		return err
 	}
-	return printResult(c, answer, "removing nodes %v; \"oncemq cluster status\" lists them until they are gone%s",
-		answer.Leaving, names.Legend(answer.Leaving...))
+	return c.printResult(answer, "removing nodes %v; \"oncemq cluster status\" lists them until they are gone%s",
+		answer.Nodes(), names.Legend(answer.Nodes()...))
 }
 
 // confirmRemaining warns, and asks on a terminal, if too few of the members that would remain are up to form a
 // majority. A removal cannot be taken back, and that one is probably a mistake.
 func (c *call) confirmRemaining(removed []uint64) error {
-	var cl adminapi.Cluster
-	if callAPI(c.Command, http.MethodGet, adminapi.Path("cluster"), nil, &cl) != nil {
+	cl, err := ask(c, adminapi.GetCluster())
+	if err != nil {
 		return nil // the removal needs another permission, and reports its own errors
 	}
 	down, stuck := downAfterRemoval(cl.Members, removed)
@@ -311,14 +171,12 @@ func downAfterRemoval(members []adminapi.Member, removed []uint64) (down []strin
 	return down, up < (min(up+len(down), 5)+1)/2
 }
 
-func moveLeader(c *cobra.Command, path string, body any) error {
-	var answer struct {
-		Leader uint64 `json:"leader"`
-	}
-	if err := callAPI(c, http.MethodPost, path, body, &answer); err != nil {
+func moveLeader(c *call, r adminapi.Request[adminapi.Leader]) error {
+	answer, err := ask(c, r)
+	if err != nil {
 		return err
 	}
-	return printNamed(c, answer, "node %d leads", answer.Leader)
+	return printNamed(c, answer, "node %d leads", answer.Node())
 }
 
 func awaitQuorumCommand() *cobra.Command {
@@ -330,7 +188,7 @@ are up and have everything that was acknowledged. On a single node it reports th
 immediately.
 
 Exit status 1 means that the timeout expired.`,
-		RunE: func(c *cobra.Command, _ []string) error { return awaitQuorum(c, timeout) },
+		RunE: connected(func(c *call) error { return awaitQuorum(c, timeout) }),
 	}
 	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "how long to wait")
 	return c
@@ -339,19 +197,18 @@ Exit status 1 means that the timeout expired.`,
 // pollEvery is how often a command polls while it waits.
 const pollEvery = 200 * time.Millisecond
 
-func awaitQuorum(c *cobra.Command, timeout time.Duration) error {
+func awaitQuorum(c *call, timeout time.Duration) error {
 	late := time.After(timeout)
 	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()
 	for {
-		var q adminapi.Quorum
-		err := callAPI(c, http.MethodGet, "/api/v1/node/quorum", nil, &q)
+		q, err := ask(c, adminapi.GetQuorum())
 		switch {
 		case err == nil && q.MayStop:
 			if up, open := otherVoters(c); up && !open {
 				c.PrintErrln(`warning: the other voters are drained, so none would take clients; ` +
 					`run "oncemq cluster undrain" on them`)
 			}
-			return printResult(c, q, "%s", q.Why)
+			return c.printResult(q, "%s", q.Why)
 		case err != nil && adminapi.StatusOf(err) != http.StatusServiceUnavailable:
 			return err
 		case err != nil:
@@ -380,7 +237,7 @@ its end. Otherwise the grace ends 2 s before a short --timeout.
 
 A drained node reports not ready and refuses clients until "cluster undrain" or a restart. It
 still votes and replicates the log. If all voters are drained, one of them leads.`,
-		RunE: func(c *cobra.Command, _ []string) error { return drain(c, over, grace, timeout) },
+		RunE: connected(func(c *call) error { return drain(c, over, grace, timeout) }),
 	}
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
 	c.Flags().DurationVar(&grace, "grace", adminapi.DefaultGrace, "how long a client may take to finish its messages")
@@ -391,7 +248,7 @@ still votes and replicates the log. If all voters are drained, one of them leads
 // closingTime is the part of a drain's time-out that the default grace leaves for closing the connections.
 const closingTime = 2 * time.Second
 
-func drain(c *cobra.Command, over, grace, timeout time.Duration) error {
+func drain(c *call, over, grace, timeout time.Duration) error {
 	if timeout > 0 && c.Flags().Changed("grace") {
 		timeout += grace
 	} else if timeout > 0 {
@@ -405,18 +262,16 @@ func drain(c *cobra.Command, over, grace, timeout time.Duration) error {
 }
 
 // startDrain asks the node to drain. An older node refuses the key grace, which matters only if the user has given it.
-func startDrain(c *cobra.Command, over, grace time.Duration) (s adminapi.NodeService, err error) {
-	body := map[string]string{"over": over.String(), "grace": grace.String()}
-	err = callAPI(c, http.MethodPost, "/api/v1/node/drain", body, &s)
+func startDrain(c *call, over, grace time.Duration) (adminapi.NodeService, error) {
+	s, err := ask(c, adminapi.DrainNode(adminapi.OverBody{Over: over.String(), Grace: grace.String()}))
 	if adminapi.StatusOf(err) == http.StatusBadRequest && !c.Flags().Changed("grace") {
-		delete(body, "grace")
-		err = callAPI(c, http.MethodPost, "/api/v1/node/drain", body, &s)
+		return ask(c, adminapi.DrainNode(adminapi.OverBody{Over: over.String()}))
 	}
 	return s, err
 }
 
 // awaitDrained drains the node, and waits until its clients and leadership have moved.
-func awaitDrained(c *cobra.Command, over, grace, timeout time.Duration) (s adminapi.NodeService, err error) {
+func awaitDrained(c *call, over, grace, timeout time.Duration) (s adminapi.NodeService, err error) {
 	s, err = startDrain(c, over, grace)
 	late := time.After(over + timeout)
 	defer waiting(c.ErrOrStderr(), func() string { return "clients and leadership to move to other nodes" })()
@@ -429,7 +284,7 @@ func awaitDrained(c *cobra.Command, over, grace, timeout time.Duration) (s admin
 		case <-c.Context().Done():
 			return s, c.Context().Err()
 		}
-		if err = callAPI(c, http.MethodGet, "/api/v1/node", nil, &s); err == nil && !s.Drained {
+		if s, err = ask(c, adminapi.GetNode()); err == nil && !s.Drained {
 			return s, namedError(c, "node %d was undrained in the meantime", s.Node)
 		}
 	}
@@ -437,36 +292,34 @@ func awaitDrained(c *cobra.Command, over, grace, timeout time.Duration) (s admin
 }
 
 // onlyCandidate reports whether leadership has nowhere to go, because the other voters are down or drained.
-func onlyCandidate(c *cobra.Command) bool {
+func onlyCandidate(c *call) bool {
 	_, open := otherVoters(c)
 	return !open
 }
 
 // otherVoters reports whether another voter is up, and whether one is also open to clients. In doubt, both are true.
-func otherVoters(c *cobra.Command) (up, open bool) {
-	var cl adminapi.Cluster
-	if callAPI(c, http.MethodGet, adminapi.Path("cluster"), nil, &cl) != nil {
+func otherVoters(c *call) (up, open bool) {
+	cl, err := ask(c, adminapi.GetCluster())
+	if err != nil {
 		return true, true
 	}
-	var answer struct{ Resources []adminapi.Resources }
-	path := adminapi.Path("cluster", adminapi.ResourcesList) + "?standbys=false"
-	_ = callAPI(c, http.MethodGet, path, nil, &answer) // an old node lacks the route
+	resources, _ := list(c, adminapi.ListClusterResources(), adminapi.WithoutStandbys) // an old node lacks the route
 	isOther := func(node uint64) bool { return node != cl.Node }
 	up = slices.ContainsFunc(cl.OpenVoters(nil), isOther)
-	open = slices.ContainsFunc(cl.OpenVoters(answer.Resources), isOther)
+	open = slices.ContainsFunc(cl.OpenVoters(resources), isOther)
 	return up, open
 }
 
 func undrainCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "undrain", Short: "Let a drained node accept clients again", Args: noArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			var s adminapi.NodeService
-			if err := callAPI(c, http.MethodPost, "/api/v1/node/undrain", nil, &s); err != nil {
+		RunE: connected(func(c *call) error {
+			s, err := ask(c, adminapi.Undrain())
+			if err != nil {
 				return err
 			}
 			return printNamed(c, s, "node %d is open to clients", s.Node)
-		},
+		}),
 	}
 }
 
@@ -478,14 +331,13 @@ func rebalanceCommand() *cobra.Command {
 clients reconnect elsewhere. Use it after a rolling restart has left most clients on one node;
 "cluster status" shows the counts. It affects only the node that you ask, so run it on each node
 that is above the average.`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			var r adminapi.Rebalanced
-			if err := callAPI(c, http.MethodPost, "/api/v1/node/rebalance", map[string]string{"over": over.String()},
-				&r); err != nil {
+		RunE: connected(func(c *call) error {
+			r, err := ask(c, adminapi.RebalanceNode(adminapi.OverBody{Over: over.String()}))
+			if err != nil {
 				return err
 			}
-			return printResult(c, r, "%d connections, %d on average; %d are being closed", r.Connections, r.Average, r.Closing)
-		},
+			return c.printResult(r, "%d connections, %d on average; %d are being closed", r.Connections, r.Average, r.Closing)
+		}),
 	}
 	c.Flags().DurationVar(&over, "over", 10*time.Second, "period over which to close the connections")
 	return c

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -113,24 +112,19 @@ func joinTokenCommand() *cobra.Command {
 		Long: `Create a join token that lets one node join the cluster. Keep it secret: anyone who has it can
 become a member. It contains the members' addresses and the fingerprint of the cluster's CA, so
 that the new node can verify the cluster. The cluster stores only its hash.`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			want := map[string]any{"lifetime": expires.String()}
-			if site != "" { // an older node refuses the key
-				want["site"] = site
-			}
+		RunE: connected(func(c *call) (err error) {
+			want := adminapi.JoinBody{Lifetime: expires.String(), Site: site}
 			if replace != "" {
-				id, err := nodeID(c, replace)
-				if err != nil {
+				if want.Replace, err = nodeID(c, replace); err != nil {
 					return err
 				}
-				want["replace"] = id
 			}
-			var t adminapi.JoinToken
-			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/tokens", want, &t); err != nil {
+			t, err := ask(c, adminapi.CreateJoinToken(want))
+			if err != nil {
 				return err
 			}
-			return printResult(c, t, "%s", t.Token)
-		},
+			return c.printResult(t, "%s", t.Token)
+		}),
 	}
 	c.Flags().DurationVar(&expires, "expires", 24*time.Hour, "how long the token is valid, 1m to 720h")
 	c.Flags().StringVar(&replace, "replace", "", "`NODE`, by id or name, to remove once the new node has caught up")

@@ -6,34 +6,31 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // namesOf returns the members' names, which needs no majority. It returns none if the node does not tell them.
-func namesOf(c *cobra.Command) adminapi.Names {
-	var cl adminapi.Cluster
-	_ = callAPI(c, http.MethodGet, adminapi.Path("cluster")+"?stale=true", nil, &cl) // the IDs are enough for a result
+func namesOf(c *call) adminapi.Names {
+	cl, _ := ask(c, adminapi.GetCluster().With(adminapi.Stale)) // the IDs are enough for a result
 	return cl.Names()
 }
 
 // printNamed is printResult for a line that mentions nodes by their IDs.
-func printNamed(c *cobra.Command, v any, format string, args ...any) error {
-	return printResult(c, v, "%s", namesOf(c).Explain(fmt.Sprintf(format, args...)))
+func printNamed(c *call, v any, format string, args ...any) error {
+	return c.printResult(v, "%s", namesOf(c).Explain(fmt.Sprintf(format, args...)))
 }
 
 // namedError returns an error that mentions nodes by their IDs.
-func namedError(c *cobra.Command, format string, args ...any) error {
+func namedError(c *call, format string, args ...any) error {
 	return errors.New(namesOf(c).Explain(fmt.Sprintf(format, args...)))
 }
 
 // withOwnView adds what the node itself knows to the error of a request that needed a majority.
 func (c *call) withOwnView(err error) error {
-	var status adminapi.Status
-	if adminapi.StatusOf(err) != http.StatusServiceUnavailable || c.get(adminapi.Path("status"), &status) != nil {
+	if adminapi.StatusOf(err) != http.StatusServiceUnavailable {
 		return err
 	}
+	status, _ := ask(c, adminapi.GetStatus()) // without it, there is nothing to add
 	var lines []string
 	if missing := status.Missing(); missing != "" {
 		lines = append(lines, missing+": start the missing nodes, or repair the network to them")

@@ -14,9 +14,6 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// siteColumns replaces memberColumns for a cluster with members outside the main site.
-const siteColumns = "node name site role state lag connections peer clients memory disk | level added version"
-
 func switchoverCommand() *cobra.Command {
 	var timeout time.Duration
 	c := onCluster("switchover SITE", `Move the votes and the clients to a site, and make the other one the standby
@@ -24,8 +21,7 @@ Nothing is lost, and the outcomes of earlier transactions stay known. Both sites
 cluster completes a switchover by itself, also after a crash or after --timeout. It is safe to
 repeat the command. To call a switchover off, or to go back, name the other site.`,
 		func(c *call) error {
-			want := object{"site": c.args[0]}
-			if err := c.do(http.MethodPost, adminapi.Path("cluster", "switchover"), want, nil); err != nil {
+			if err := tell(c, adminapi.SwitchOver(adminapi.SwitchoverBody{Site: c.args[0]})); err != nil {
 				return err
 			}
 			cl, err := c.awaitSite(c.args[0], 0, timeout)
@@ -44,8 +40,7 @@ func (c *call) awaitSite(site string, timeline uint16, timeout time.Duration) (a
 	defer waiting(c.ErrOrStderr(), func() string { return "the site " + site + " to take over" })()
 	pending := func(m adminapi.Member) bool { return m.Site != site && (m.Role == "voter" || m.Connections > 0) }
 	for end := time.Now().Add(timeout); ; {
-		var cl adminapi.Cluster
-		err := c.get(adminapi.Path("cluster"), &cl)
+		cl, err := ask(c, adminapi.GetCluster())
 		switch status := adminapi.StatusOf(err); {
 		case status != 0 && status != http.StatusServiceUnavailable: // a node that reopens its data does not answer
 			return cl, err
@@ -80,9 +75,8 @@ it first.`,
 }
 
 func promote(c *call, timeout time.Duration) error {
-	var p adminapi.Promotion
-	path := adminapi.Path("node", "promotion")
-	if err := c.get(path, &p); err != nil {
+	p, err := ask(c, adminapi.PlanPromotion())
+	if err != nil {
 		return err
 	}
 	if c.is("dry-run") {
@@ -95,7 +89,7 @@ func promote(c *call, timeout time.Duration) error {
 	if err := c.confirm("Promote the site %s?", p.Site); err != nil {
 		return err
 	}
-	if err := c.do(http.MethodPost, path, nil, &p); err != nil {
+	if p, err = ask(c, adminapi.PromoteSite()); err != nil {
 		return err
 	}
 	if _, err := c.awaitSite(p.Site, p.Timeline, timeout); err != nil {

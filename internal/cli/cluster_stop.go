@@ -2,7 +2,6 @@ package cli
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -27,7 +26,7 @@ the same time take turns. "cluster undrain" ends the wait, with exit status 1.`,
 
 func prepareStop(c *call, over, grace, outage time.Duration) error {
 	// Draining comes first, because that is how the other nodes learn that this one is about to stop.
-	if _, err := awaitDrained(c.Command, over, grace, grace+closingTime); err != nil {
+	if _, err := awaitDrained(c, over, grace, grace+closingTime); err != nil {
 		notice(c.ErrOrStderr(), "%v", err) // clients that linger are no reason to give up the majority
 	}
 	defer waiting(c.ErrOrStderr(), func() string { return "a majority of the other voters to be up to date" })()
@@ -37,7 +36,7 @@ func prepareStop(c *call, over, grace, outage time.Duration) error {
 		case err != nil && adminapi.StatusOf(err) != http.StatusServiceUnavailable:
 			return err
 		case err == nil && !v.service.Drained:
-			return namedError(c.Command, "node %d is not drained", v.service.Node)
+			return namedError(c, "node %d is not drained", v.service.Node)
 		case err == nil && v.majorityStays():
 			return c.printResult(v.quorum, "%s", v.quorum.Why)
 		case err == nil && v.othersServe():
@@ -62,27 +61,20 @@ type stopView struct {
 }
 
 func readStopView(c *call) (v stopView, err error) {
-	if err = c.get(adminapi.Path("node"), &v.service); err != nil {
+	if v.service, err = ask(c, adminapi.GetNode()); err != nil {
 		return v, err
 	}
-	if err = c.get(adminapi.Path("cluster")+"?stale=true", &v.cluster); err != nil {
+	if v.cluster, err = ask(c, adminapi.GetCluster().With(adminapi.Stale)); err != nil {
 		return v, err
 	}
-	v.answers, _, err = adminapi.List[adminapi.Resources](c.Context(), c.api, adminapi.Path("cluster", adminapi.ResourcesList),
-		adminapi.ResourcesList, v.withoutStandbys())
-	if err != nil {
+	// Standbys neither vote nor serve clients. An older node has none, and does not know the parameter.
+	isStandby := func(m adminapi.Member) bool { return m.Role == adminapi.RoleStandby }
+	others := adminapi.WithoutStandbys.If(slices.ContainsFunc(v.cluster.Members, isStandby))
+	if v.answers, err = list(c, adminapi.ListClusterResources(), others); err != nil {
 		return v, err
 	}
-	err = c.get(adminapi.Path("node", "quorum"), &v.quorum)
+	v.quorum, err = ask(c, adminapi.GetQuorum())
 	return v, err
-}
-
-// withoutStandbys returns the query that leaves standbys out, because they neither vote nor serve clients.
-func (v *stopView) withoutStandbys() url.Values {
-	if !slices.ContainsFunc(v.cluster.Members, func(m adminapi.Member) bool { return m.Role == adminapi.RoleStandby }) {
-		return nil // an older node does not know the parameter
-	}
-	return url.Values{"standbys": {"false"}}
 }
 
 // majorityStays reports whether a majority of the voters stays up to date without this node. Drained nodes stop in

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,8 +47,8 @@ func finalize(c *call) error {
 			return err
 		}
 	}
-	var done adminapi.Finalized
-	if err := c.api.Call(c.Context(), http.MethodPost, adminapi.Path("cluster", "finalize"), nil, &done); err != nil {
+	done, err := ask(c, adminapi.FinalizeCluster())
+	if err != nil {
 		return err
 	}
 	return show(c.Command, done, func(out io.Writer) error {
@@ -72,20 +71,19 @@ clocks of the majority, and would otherwise jump ahead again.
 
 Outcomes, sessions and transaction tokens keep their remaining retention time. Join tokens are
 revoked. The cluster records who set the time, and every node logs it.`,
-		RunE: func(c *cobra.Command, _ []string) error {
+		RunE: connected(func(c *call) error {
 			if to != "" {
 				if _, err := time.Parse(time.RFC3339, to); err != nil {
 					return config.Fault("to", to, "not a time", "an RFC 3339 time such as 2030-01-02T15:04:05Z")
 				}
 			}
-			var done adminapi.TimeSet
-			body := map[string]string{"to": to, "by": admin.WhoAmI()}
-			if err := callAPI(c, http.MethodPost, "/api/v1/cluster/set-time", body, &done); err != nil {
+			done, err := ask(c, adminapi.SetClusterTime(adminapi.TimeBody{To: to, By: admin.WhoAmI()}))
+			if err != nil {
 				return err
 			}
-			return printResult(c, done, "the cluster's time was %s and is now %s",
+			return c.printResult(done, "the cluster's time was %s and is now %s",
 				done.From.Format(time.RFC3339), done.To.Format(time.RFC3339))
-		},
+		}),
 	}
 	c.Flags().StringVar(&to, "to", "",
 		"`TIME` in RFC 3339 format (default: the time of the majority's clocks)")

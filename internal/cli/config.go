@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -101,17 +100,17 @@ func configCommand() *cobra.Command {
 			return e.Encode(config.Schema())
 		}),
 		onNode("running", "Show the settings of a running node", func(c *call) error {
-			running, err := c.running()
+			running, err := list(c, adminapi.ListSettings())
 			if err != nil {
 				return err
 			}
-			return c.settingsTable(running, "name value origin reloads")
+			return c.settingsTable(running, settingColumns(true))
 		}),
 		onNode("diff", "Compare the settings file with a running node's settings", diffConfig),
 		onNode("reload", "Reload a running node's settings, like SIGHUP\nIf any setting is invalid, nothing changes.",
 			func(c *call) error {
-				var done adminapi.Reloaded
-				if err := c.do(http.MethodPost, adminapi.Path("reload"), nil, &done); err != nil {
+				done, err := ask(c, adminapi.ReloadSettings())
+				if err != nil {
 					return err
 				}
 				return c.printResult(done, "changed: %s\nneeds a restart: %s", cmp.Or(strings.Join(done.Changed, ", "),
@@ -119,9 +118,13 @@ func configCommand() *cobra.Command {
 			}))
 }
 
-func (c *call) running() ([]adminapi.Setting, error) {
-	all, _, err := adminapi.List[adminapi.Setting](c.Context(), c.api, adminapi.Path("node", "config"), "settings", nil)
-	return all, err
+// settingColumns returns the columns of a table of settings. Without withOrigin, only -o wide shows where they are from.
+func settingColumns(withOrigin bool) columns {
+	f := adminapi.FieldsOf[adminapi.Setting]()
+	if withOrigin {
+		return columnsOf(&f.Name, &f.Value, &f.Origin, &f.Reloads)
+	}
+	return columnsOf(&f.Name, &f.Value).andWide(&f.Origin, &f.Reloads)
 }
 
 func showConfig(c *call) error {
@@ -130,16 +133,12 @@ func showConfig(c *call) error {
 		return err
 	}
 	warn(c.Command, values)
-	columns := "name value | origin reloads"
-	if c.is("origin") {
-		columns = "name value origin reloads"
-	}
 	omitted := func(s adminapi.Setting) bool { return s.Origin == config.FromDefault && !c.is("effective") }
-	return c.settingsTable(slices.DeleteFunc(node.ShowSettings(values), omitted), columns)
+	return c.settingsTable(slices.DeleteFunc(node.ShowSettings(values), omitted), settingColumns(c.is("origin")))
 }
 
 // settingsTable prints settings. JSON and YAML, which programs read, have the rows as they are.
-func (c *call) settingsTable(all []adminapi.Setting, columns string) error {
+func (c *call) settingsTable(all []adminapi.Setting, columns columns) error {
 	if format := c.text("output"); format != "json" && format != "yaml" {
 		all = readableSettings(all)
 	}
@@ -196,16 +195,23 @@ func checkConfig(c *call) error {
 
 func diffConfig(c *call) error {
 	file, err := config.Sources{File: configFile(c.Command)}.LoadContext(c.Context())
-	running, err2 := c.running()
+	running, err2 := list(c, adminapi.ListSettings())
 	if err = cmp.Or(err, err2); err != nil {
 		return err
 	}
-	var rows []object
+	type difference struct {
+		Name    string `json:"name"`
+		Running string `json:"running"`
+		File    string `json:"file"`
+		Reloads bool   `json:"reloads"`
+	}
+	var rows []difference
 	for _, s := range running {
 		overridden := strings.HasPrefix(s.Origin, "--") || strings.HasPrefix(s.Origin, "$")
 		if v := file.Of(s.Name); v != nil && !v.Matches(s.Value) && !overridden {
-			rows = append(rows, object{"name": s.Name, "running": s.Value, "file": v.Text, "reloads": s.Reloads})
+			rows = append(rows, difference{s.Name, s.Value, v.Text, s.Reloads})
 		}
 	}
-	return c.table("settings", rows, "name running file reloads")
+	f := adminapi.FieldsOf[difference]()
+	return c.table("settings", rows, columnsOf(&f.Name, &f.Running, &f.File, &f.Reloads))
 }

@@ -118,7 +118,7 @@ func findListeners(c *cobra.Command, t target) (string, error) {
 	api, err := clientOf(c)
 	var cl adminapi.Cluster
 	if err == nil {
-		err = api.Call(c.Context(), http.MethodGet, adminapi.Path("cluster"), nil, &cl)
+		cl, err = adminapi.GetCluster().Do(c.Context(), api)
 	}
 	switch status := adminapi.StatusOf(err); {
 	case err == nil:

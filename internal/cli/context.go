@@ -98,8 +98,14 @@ const aboutFailover = `A context can list several nodes. A command uses the firs
 that one fails. It never repeats a request that must not be applied twice. Commands about one node,
 such as "cluster drain" and "check ready", use the first node listed; select another with --admin.`
 
-const contextColumns = "name selected admin | admin-token-file admin-ca admin-cert admin-key admin-user " +
-	"admin-user-password-file url user password-file ca"
+// contextColumns are named after the flags that a context stands for.
+var contextColumns = columns{
+	usual: []string{"name", "selected", "admin"},
+	wide: []string{
+		"admin-token-file", "admin-ca", "admin-cert", "admin-key", "admin-user", "admin-user-password-file",
+		"url", "user", "password-file", "ca",
+	},
+}
 
 func contextCommand() *cobra.Command {
 	verb := func(use, about string, run func(*call, *contexts) error) *cobra.Command {

@@ -3,8 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,11 +12,10 @@ import (
 )
 
 func dedupCommand() *cobra.Command {
-	path := func(c *call) string { return adminapi.Path("queues", c.args[0], "duplicates") }
 	lookup := onCluster("show ADDRESS", "Show how many duplicate IDs an address remembers, or look one up",
 		func(c *call) error {
-			var d adminapi.DuplicateIDs
-			if err := c.get(path(c)+"?id="+url.QueryEscape(c.text("id")), &d); err != nil {
+			d, err := ask(c, adminapi.GetDuplicateIDs(c.args[0]).With(adminapi.LookingUp(c.text("id"))))
+			if err != nil {
 				return err
 			}
 			return show(c.Command, d, func(out io.Writer) error { return printDuplicates(out, &d, c.text("id")) })
@@ -31,16 +28,16 @@ a dead letter. Policies set how many IDs an address remembers, for how long, and
 such messages instead; see "oncemq policy".`, lookup,
 		destructive(onCluster("clear ADDRESS", "Forget all of an address's duplicate IDs, so that they can be stored again",
 			func(c *call) error {
-				var d adminapi.DuplicateIDs
 				if c.is("dry-run") {
-					if err := c.get(path(c), &d); err != nil {
+					d, err := ask(c, adminapi.GetDuplicateIDs(c.args[0]))
+					if err != nil {
 						return err
 					}
 					return c.printResult(object{"removed": d.IDs, "dry_run": true}, "%s would forget %d duplicate ids",
 						c.args[0], d.IDs)
 				}
-				var done adminapi.Done
-				if err := c.do(http.MethodDelete, path(c), nil, &done); err != nil {
+				done, err := ask(c, adminapi.ClearDuplicateIDs(c.args[0]))
+				if err != nil {
 					return err
 				}
 				return c.printResult(done, "%s has forgotten %d duplicate ids", c.args[0], done.Removed)

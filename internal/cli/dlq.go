@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -34,11 +33,13 @@ retry does their work twice. They go on like a new send, through routes and to a
 	return noun("dlq", "Inspect and retry dead letters\nQUEUE is the dead-letter queue, such as DLQ.orders.", retry,
 		listing("List the queues whose names start with \"DLQ.\"\n"+
 			"A note names the other queues to which policies send dead letters.",
-			queueColumns, []string{`name~^DLQ\.`}, listDeadLetterQueues),
+			queueColumns(), listDeadLetterQueues),
 		withSelection(onCluster("browse QUEUE", "List dead letters", func(c *call) error {
 			c.suggestDeadLetterQueue(c.args[0])
+			f := adminapi.FieldsOf[adminapi.MessageSummary]()
 			return c.browse(adminapi.Browse{Queue: c.args[0]},
-				"position id from reason description body | properties bytes arrived")
+				columnsOf(&f.Position, &f.ID, &f.From, &f.Reason, &f.Description, &f.Body).
+					andWide(&f.Properties, &f.Bytes, &f.Arrived))
 		}), 20),
 		withSelection(onCluster("explain QUEUE", "Count dead letters by source queue, reason and description\n"+
 			"Descriptions that differ only in numbers and IDs count as one, and have * in their place.", explain), 0),
@@ -47,27 +48,28 @@ retry does their work twice. They go on like a new send, through routes and to a
 
 // listDeadLetterQueues keeps the targets of policies out of the rows. Scripts purge those, and a target may hold live
 // work.
-func listDeadLetterQueues(c *call, query url.Values) (shown, total int, err error) {
-	rows, total, err := adminapi.List[object](c.Context(), c.api, adminapi.Path("queues"), "queues", query)
+func listDeadLetterQueues(c *call, query []adminapi.Parameter) (shown, total int, err error) {
+	queues := adminapi.ListQueues().With(adminapi.Matches(&adminapi.FieldsOf[adminapi.Queue]().Name, `^DLQ\.`))
+	rows, err := queues.With(query...).Rows().Do(c.Context(), c.api)
 	if err != nil {
 		return 0, 0, err
 	}
-	targets, _, err := adminapi.List[adminapi.Queue](c.Context(), c.api, adminapi.Path("dead-letter-targets"), "queues", nil)
+	targets, err := list(c, adminapi.ListDeadLetterTargets())
 	if err != nil {
 		return 0, 0, err
 	}
-	answer := object{"queues": rows}
+	answer := object{queues.Key(): rows.Items}
 	if len(targets) > 0 {
 		answer["policy_targets"] = targets
 	}
-	err = show(c.Command, answer, func(out io.Writer) error { return c.writeTable(out, rows, queueColumns) })
+	err = show(c.Command, answer, func(out io.Writer) error { return c.writeTable(out, rows.Items, queueColumns()) })
 	for _, q := range targets {
 		if !c.is("watch") {
 			c.PrintErrf("note: a policy also sends dead letters to %s, which has %s\n",
 				quoteIfUnsafe(q.Name), input.Counted(q.Depth, "message"))
 		}
 	}
-	return len(rows), total, err
+	return len(rows.Items), rows.Total, err
 }
 
 func explain(c *call) error {
@@ -77,7 +79,9 @@ func explain(c *call) error {
 		return err
 	}
 	c.suggestDeadLetterQueue(c.args[0])
-	err = c.table("groups", result.Groups, "from reason messages time description | example")
+	f := adminapi.FieldsOf[adminapi.DeadLetterGroup]()
+	err = c.table(adminapi.Key(&adminapi.FieldsOf[adminapi.DeadLetters]().Groups), result.Groups,
+		columnsOf(&f.Queue, &f.Reason, &f.Messages, &f.Time, &f.Description).andWide(&f.Example))
 	for _, advice := range result.Advice {
 		c.PrintErrln("hint:", advice)
 	}

@@ -44,7 +44,7 @@ func (c *call) requireDeadLetterQueue(name string) error {
 	if !live {
 		return nil
 	}
-	policies, err := list[adminapi.Policy](c, "policies")
+	policies, err := list(c, adminapi.ListPolicies())
 	if err != nil && adminapi.StatusOf(err) != http.StatusForbidden {
 		return err
 	}

@@ -80,14 +80,3 @@ func flagError(c *cobra.Command, err error) error {
 func statusCommand() *cobra.Command {
 	return withWatch(onCluster("status", `Show the cluster's members, like "cluster status"`, clusterStatus))
 }
-
-// inspector returns the info command for one of the API's lists. Its argument is matched against field.
-func inspector(arg, kind, list, field, columns string) *cobra.Command {
-	return onCluster("info "+arg, "Show a "+kind, func(c *call) error {
-		item, err := findOne[object](c, kind+" "+c.args[0], list, field+"="+c.args[0])
-		if err != nil {
-			return err
-		}
-		return c.details(item, columns)
-	})
-}

@@ -16,12 +16,12 @@ func historyLines(h *adminapi.QueueHistory) []string {
 	line := "history:\tno records"
 	if h.Records > 0 {
 		line = fmt.Sprintf("history:\t%s of %s, back to %s", input.Counted(h.Records, "record"),
-			input.Counted(h.Bytes, "byte"), cell("oldest", h.Oldest.UTC().Format(time.RFC3339)))
+			input.Counted(h.Bytes, "byte"), cell("", h.Oldest.UTC().Format(time.RFC3339)))
 	}
 	if h.CompleteSince.IsZero() {
 		return []string{line + "; complete"}
 	}
-	return []string{line + "; complete since " + cell("complete_since", h.CompleteSince.UTC().Format(time.RFC3339Nano))}
+	return []string{line + "; complete since " + cell(completeSinceKey, h.CompleteSince.UTC().Format(time.RFC3339Nano))}
 }
 
 // warnIfKept tells an operator who removes messages from q, which may be nil, that they are not erased.

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,11 +15,13 @@ func leftoverCommand() *cobra.Command {
 		return removeLeftovers(c, idle)
 	}))
 	remove.Flags().DurationVar(&idle, "idle", adminapi.DefaultLeftoverIdle, "remove only those unused for this long")
+	f := adminapi.FieldsOf[adminapi.Leftovers]()
 	return noun("leftover", `List and remove what clients have left behind
 The cluster keeps the sessions, transaction tokens and resend windows of a client that did not
 close for up to two days, in case it comes back. Remove them only if their clients are gone: one
 that comes back can no longer learn its outcomes, and what it resends may be stored twice.`,
-		lister("leftovers", "List the leftovers of each user", "user tokens sessions resend_windows bytes idle_s"), remove)
+		lister(adminapi.ListLeftovers(), "List the leftovers of each user",
+			columnsOf(&f.User, &f.Tokens, &f.Sessions, &f.ResendWindows, &f.Bytes, &f.Idle)), remove)
 }
 
 func removeLeftovers(c *call, idle time.Duration) error {
@@ -35,11 +35,10 @@ func removeLeftovers(c *call, idle time.Duration) error {
 	if err != nil {
 		return err
 	}
-	path := adminapi.Path("leftovers", user) + "?" + url.Values{"idle": {idle.String()}}.Encode()
 	total := adminapi.RemovedLeftovers{User: user, More: true}
 	for total.More {
-		var batch adminapi.RemovedLeftovers
-		if err := c.do(http.MethodDelete, path, nil, &batch); err != nil {
+		batch, err := ask(c, adminapi.RemoveLeftovers(user).With(adminapi.IdleFor(idle)))
+		if err != nil {
 			return err
 		}
 		total.Removed += batch.Removed

@@ -9,7 +9,6 @@ import (
 	"io"
 	"maps"
 	"math"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -166,11 +165,16 @@ func countMessages(c *call) error {
 	if by == "" {
 		return c.printResult(object{"messages": counts[""]}, "%d", counts[""])
 	}
-	var rows []any
-	for _, value := range slices.Sorted(maps.Keys(counts)) {
-		rows = append(rows, object{"value": value, "messages": counts[value]})
+	type tally struct {
+		Messages int    `json:"messages"`
+		Value    string `json:"value"`
 	}
-	return c.table("counts", rows, "value messages")
+	var rows []tally
+	for _, value := range slices.Sorted(maps.Keys(counts)) {
+		rows = append(rows, tally{Messages: counts[value], Value: value})
+	}
+	f := adminapi.FieldsOf[tally]()
+	return c.table("counts", rows, columnsOf(&f.Value, &f.Messages))
 }
 
 func receive(c *call) error {
@@ -268,7 +272,7 @@ func sendCommand() *cobra.Command {
 func (c *call) send(address string, m *oncemq.Message) (done adminapi.Done, err error) {
 	encoded, err := m.MarshalBinary()
 	if err == nil {
-		err = c.do(http.MethodPost, adminapi.Path("queues", address, "messages"), adminapi.Send{Encoded: encoded}, &done)
+		done, err = ask(c, adminapi.SendMessage(address, adminapi.Send{Encoded: encoded}))
 	}
 	return done, err
 }

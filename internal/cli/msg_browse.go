@@ -11,10 +11,18 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-const messageColumns = "position id count held properties body arrived | delayed bytes reason from"
+func messageColumns() columns {
+	f := adminapi.FieldsOf[adminapi.MessageSummary]()
+	return columnsOf(&f.Position, &f.ID, &f.Count, &f.Held, &f.Properties, &f.Body, &f.Arrived).
+		andWide(&f.Delayed, &f.Bytes, &f.Reason, &f.From)
+}
 
 // recordColumns are those of a history, in which a message arrives when it leaves its queue.
-const recordColumns = "position id reason description properties body arrived | bytes from"
+func recordColumns() columns {
+	f := adminapi.FieldsOf[adminapi.MessageSummary]()
+	return columnsOf(&f.Position, &f.ID, &f.Reason, &f.Description, &f.Properties, &f.Body, &f.Arrived).
+		andWide(&f.Bytes, &f.From)
+}
 
 func browseCommand() *cobra.Command {
 	c := withSelection(onCluster("browse QUEUE", `List messages without consuming them
@@ -41,14 +49,15 @@ func browseMessages(c *call) error {
 		Since: since, Until: until, NewestFirst: c.is("newest-first"), Subscription: c.text("id"),
 	}}
 	if topic, name, ok := cutSubscription(b.Queue); ok && !command.IsTemporary(b.Queue) {
-		s, err := findOne[adminapi.Subscription](c, "subscription "+name, "subscriptions",
-			"topic="+topic, "name="+name, exactly("id", c.text("id")))
+		f := adminapi.FieldsOf[adminapi.Subscription]()
+		s, err := findOne(c, "subscription "+name, adminapi.ListSubscriptions(),
+			adminapi.Is(&f.Topic, topic), adminapi.Is(&f.Name, name), ifGiven(&f.ID, c.text("id")))
 		if err != nil {
 			return err
 		}
 		b.Queue, b.Narrow.Subscription = topic, s.ID
 	}
-	return c.browse(b, messageColumns)
+	return c.browse(b, messageColumns())
 }
 
 // cutSubscription splits TOPIC::NAME, which may be spelled as in a client, with topic://. ok is false for other text,
@@ -61,9 +70,9 @@ func cutSubscription(address string) (topic, name string, ok bool) {
 	return topic, name, ok
 }
 
-func (c *call) browse(b adminapi.Browse, columns string) error {
+func (c *call) browse(b adminapi.Browse, columns columns) error {
 	if _, isHistory := command.CutHistory(b.Queue); isHistory {
-		columns = recordColumns
+		columns = recordColumns()
 	}
 	var rows []adminapi.MessageSummary
 	if err := c.scan(b, func(m *adminapi.Message) (bool, error) {

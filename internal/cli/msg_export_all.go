@@ -185,7 +185,7 @@ func (x *fullExport) exportAddresses() error {
 func canCreate(address string) bool { return address[0] != '$' && !command.IsWildcard(address) }
 
 func (x *fullExport) exportSubscriptions() error {
-	listed, err := list[adminapi.Subscription](&call{Command: x.Command, api: x.from.Client()}, "subscriptions")
+	listed, err := adminapi.ListSubscriptions().All(x.Context(), x.from.Client())
 	if err != nil {
 		return err
 	}

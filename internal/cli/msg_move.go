@@ -218,11 +218,7 @@ func (c *call) moveOnce(queue string, m adminapi.Move) (done adminapi.Moved, err
 	if c.is("dry-run") {
 		return adminapi.Moved{Messages: uint64(len(m.Positions))}, nil
 	}
-	path := adminapi.Path("queues", queue, "move")
-	if c.Name() == "recv" {
-		path += "?consumed=true"
-	}
-	err = c.do(http.MethodPost, path, m, &done)
+	done, err = ask(c, adminapi.MoveMessages(queue, m).With(adminapi.Consumed.If(c.Name() == "recv")))
 	if err == nil && done.Full {
 		err = fmt.Errorf("%s %s %w", map[bool]string{true: "queue", false: "topic"}[m.Subscription == ""], m.To, errFull)
 	}

@@ -53,13 +53,11 @@ func replayCommands() []*cobra.Command {
 
 func listReplays(c *call) error {
 	source, _, _ := cutSubscription(c.args[0])
-	path := adminapi.Path("queues", source, "replays")
-	rows, _, err := adminapi.List[object](c.Context(), c.api, path, "replays", url.Values{})
-	if err != nil {
-		return err
-	}
-	return c.table("replays", rows, "name state sent total to new_work user began | "+
-		"since until selector reasons skipped missing subscription_id to_id")
+	f := adminapi.FieldsOf[replay.Replay]()
+	_, _, err := showList(c, adminapi.ListReplays(source),
+		columnsOf(&f.Name, &f.State, &f.Sent, &f.Total, &f.To, &f.NewWork, &f.User, &f.Began).
+			andWide(&f.Since, &f.Until, &f.Selector, &f.Reasons, &f.Skipped, &f.Missing, &f.SubscriptionID, &f.ToID))
+	return err
 }
 
 // replayer runs "msg replay".
@@ -239,8 +237,9 @@ func (x *replayer) printOutcome(r *adminapi.ReplayReport, sent uint64) error {
 	}
 	result := viaJSON[object](r)
 	result["messages"], result["dry_run"] = sent, x.is("dry-run")
-	delete(result, "last")
-	delete(result, "as_of")
+	f := adminapi.FieldsOf[adminapi.ReplayReport]()
+	delete(result, adminapi.Key(&f.Last))
+	delete(result, adminapi.Key(&f.AsOf))
 	if err := x.printResult(result, "%s", line); err != nil || r.Missing == 0 {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
@@ -24,6 +25,12 @@ import (
 )
 
 type object = map[string]any
+
+// Tables treat the fields with these JSON keys differently, in any list.
+var (
+	nameKey          = adminapi.Key(&adminapi.FieldsOf[adminapi.Queue]().Name)
+	completeSinceKey = adminapi.Key(&adminapi.FieldsOf[adminapi.QueueHistory]().CompleteSince)
+)
 
 var formats = []string{"table", "json", "yaml", "wide", "name"}
 
@@ -88,16 +95,14 @@ func viaJSON[T any](v any) (x T) {
 	return x
 }
 
-// table prints a slice of items. columns lists their JSON keys. -o name shows only the first, and those after |
-// appear only with -o wide.
-func (c *call) table(key string, items any, columns string) error {
+// table prints a slice of items, which JSON and YAML have under key.
+func (c *call) table(key string, items any, columns columns) error {
 	rows := append([]object{}, viaJSON[[]object](items)...)
 	return show(c.Command, object{key: rows}, func(out io.Writer) error { return c.writeTable(out, rows, columns) })
 }
 
-func (c *call) writeTable(to io.Writer, rows []object, columns string) error {
-	usual, wide, _ := strings.Cut(columns, "|")
-	names := strings.Fields(usual)
+func (c *call) writeTable(to io.Writer, rows []object, columns columns) error {
+	names := columns.usual
 	var lines [][]string
 	add := func(of func(name string) string) {
 		cells := make([]string, len(names))
@@ -107,7 +112,7 @@ func (c *call) writeTable(to io.Writer, rows []object, columns string) error {
 		lines = append(lines, cells)
 	}
 	if c.text("output") == "wide" {
-		names = append(names, strings.Fields(wide)...)
+		names = columns.all()
 	}
 	if c.text("output") == "name" {
 		names = names[:1]
@@ -118,7 +123,7 @@ func (c *call) writeTable(to io.Writer, rows []object, columns string) error {
 		c.addUnits(row)
 		add(func(name string) string { return cell(name, row[name]) })
 	}
-	return terminal.Table{Rows: lines, Fit: c.maxWidth, Flexible: slices.Index(names, "name")}.Write(to)
+	return terminal.Table{Rows: lines, Fit: c.maxWidth, Flexible: slices.Index(names, nameKey)}.Write(to)
 }
 
 // writeWrapped prints parts with a separator between them, on as many lines as c.fit requires.
@@ -135,7 +140,7 @@ func (c *call) writeWrapped(out io.Writer, separator string, parts ...string) {
 }
 
 // details prints one item, with one field on each line. moreLines follow in the text form.
-func (c *call) details(item any, columns string, moreLines ...string) error {
+func (c *call) details(item any, columns columns, moreLines ...string) error {
 	row := viaJSON[object](item)
 	return show(c.Command, item, func(out io.Writer) error {
 		if c.text("output") == "name" {
@@ -143,7 +148,7 @@ func (c *call) details(item any, columns string, moreLines ...string) error {
 		}
 		c.addUnits(row)
 		w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-		for name := range strings.FieldsSeq(strings.ReplaceAll(columns, "|", "")) {
+		for _, name := range columns.all() {
 			fmt.Fprintf(w, "%s:\t%s\n", heading(name), cell(name, row[name]))
 		}
 		for _, line := range moreLines {
@@ -170,11 +175,11 @@ func cell(name string, v any) string {
 		}
 		return v.String()
 	case string:
-		if name != "name" && strings.HasSuffix(v, "Z") {
+		if name != nameKey && strings.HasSuffix(v, "Z") {
 			if t, err := time.Parse(time.RFC3339, v); err == nil && t.IsZero() {
 				return "-"
 			} else if err == nil {
-				if name == "complete_since" { // an earlier time would lie in the gap
+				if name == completeSinceKey { // an earlier time would lie in the gap
 					t = t.Add(time.Second - time.Millisecond)
 				}
 				return input.MomentText(t)

@@ -18,17 +18,22 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-const originColumns = "setting value pattern"
+func originColumns() columns {
+	f := adminapi.FieldsOf[adminapi.Origin]()
+	return columnsOf(&f.Setting, &f.Value, &f.Pattern)
+}
 
 func policyCommand() *cobra.Command {
+	f := adminapi.FieldsOf[adminapi.Policy]()
+	columns := columnsOf(&f.Pattern, &f.Settings).andWide(&f.Changed)
 	return noun("policy", `Manage policies: limits, redelivery and dead-lettering for addresses
 A pattern is a list of words separated by dots, where * matches one word and # any number:
 orders.eu, orders.*, orders.#, #. If several policies match an address, their settings are
 merged, and the more specific pattern wins. Settings:
 
 `+settingsHelp(),
-		lister("policies", "List the policies, the least specific first", "pattern settings | changed"),
-		inspector("PATTERN", "policy", "policies", "pattern", "pattern settings changed"),
+		lister(adminapi.ListPolicies(), "List the policies, the least specific first", columns),
+		inspector("PATTERN", "policy", adminapi.ListPolicies(), columns),
 		withNew(withYes(onCluster("set PATTERN SETTING=VALUE...", "Create or replace a policy\n"+settingsHelp(), setPolicy))),
 		withYes(onCluster("update PATTERN SETTING=VALUE...",
 			"Change some settings of a policy and keep the others, or create it\n"+settingsHelp(), mergePolicy)),
@@ -37,7 +42,7 @@ merged, and the more specific pattern wins. Settings:
 			if err := c.confirmPolicy(c.args[0], nil); err != nil {
 				return err
 			}
-			return c.remove("policy", "policies", "pattern")
+			return removeItem(c, "policy", adminapi.ListPolicies(), &f.Pattern, adminapi.DeletePolicy(c.args[0]))
 		})),
 		onCluster("test ADDRESS", "Show the policy settings for an address, whether or not it exists\n"+
 			"It also shows the schedule of a failing message's attempts, and the settings that retry-for supplies.", testPolicy))
@@ -45,10 +50,12 @@ merged, and the more specific pattern wins. Settings:
 
 // addUnits gives units to a policy's times and sizes in a row, if the output is a terminal. Scripts read plain numbers.
 func (c *call) addUnits(row object) {
-	if name, ok := row["setting"].(string); ok && isTerminal(c.OutOrStdout()) {
-		row["value"] = adminapi.WithUnit(name, row["value"])
+	origin, policy := adminapi.FieldsOf[adminapi.Origin](), adminapi.FieldsOf[adminapi.Policy]()
+	if name, ok := row[adminapi.Key(&origin.Setting)].(string); ok && isTerminal(c.OutOrStdout()) {
+		value := adminapi.Key(&origin.Value)
+		row[value] = adminapi.WithUnit(name, row[value])
 	}
-	if settings, ok := row["settings"].(object); ok && isTerminal(c.OutOrStdout()) {
+	if settings, ok := row[adminapi.Key(&policy.Settings)].(object); ok && isTerminal(c.OutOrStdout()) {
 		for name, value := range settings {
 			settings[name] = adminapi.WithUnit(name, value)
 		}
@@ -68,9 +75,7 @@ func settingsHelp() string {
 
 // policyOf returns the settings that apply to an address.
 func (c *call) policyOf(address string) ([]adminapi.Origin, error) {
-	path := adminapi.Path("addresses", address, "policy")
-	origins, _, err := adminapi.List[adminapi.Origin](c.Context(), c.api, path, "settings", nil)
-	return origins, err
+	return list(c, adminapi.GetAddressPolicy(address))
 }
 
 func testPolicy(c *call) error {
@@ -79,7 +84,7 @@ func testPolicy(c *call) error {
 		return err
 	}
 	if c.text("output") == "name" {
-		return c.table("settings", origins, originColumns)
+		return c.table("settings", origins, originColumns())
 	}
 	schedule, err := diagnose.ScheduleAt(diagnose.LevelOf(c.Context(), c.api), origins)
 	if err != nil {
@@ -87,7 +92,7 @@ func testPolicy(c *call) error {
 	}
 	rows, sentence := viaJSON[[]object](origins), diagnose.DescribeSchedule(schedule, origins)
 	return show(c.Command, object{"settings": rows, "schedule": sentence}, func(out io.Writer) error {
-		if err := c.writeTable(out, rows, originColumns); err != nil {
+		if err := c.writeTable(out, rows, originColumns()); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintln(out, sentence)
@@ -95,8 +100,8 @@ func testPolicy(c *call) error {
 	})
 }
 
-// policyWriter sends the settings of the policy at path to the node.
-type policyWriter func(c *call, path string, s adminapi.Settings) error
+// policyWriter sends the settings of the policy in the first argument to the node.
+type policyWriter func(c *call, s adminapi.Settings) error
 
 // storePolicy validates the settings in the arguments, writes them, and prints the warnings.
 func storePolicy(c *call, write policyWriter) (policy adminapi.Policy, err error) {
@@ -107,11 +112,11 @@ func storePolicy(c *call, write policyWriter) (policy adminapi.Policy, err error
 	if err != nil {
 		return policy, fmt.Errorf("%w: %w", config.ErrUsage, err)
 	}
-	if err := write(c, adminapi.Path("policies", c.args[0]), s); err != nil {
+	if err := write(c, s); err != nil {
 		return policy, err
 	}
 	policy = adminapi.Policy{Pattern: c.args[0], Settings: s, Warnings: adminapi.PatternWarnings(c.args[0])}
-	all, _ := list[adminapi.Policy](c, "policies") // the policy is stored, so a failure costs only a warning
+	all, _ := list(c, adminapi.ListPolicies()) // the policy is stored, so a failure costs only a warning
 	for _, stored := range all {
 		if stored.Pattern == policy.Pattern {
 			policy.Warnings = append(policy.Warnings, adminapi.RetryWarnings(stored, all)...)
@@ -132,11 +137,11 @@ func putPolicy(c *call, write policyWriter) error {
 }
 
 func setPolicy(c *call) error {
-	return putPolicy(c, func(c *call, path string, s adminapi.Settings) error {
+	return putPolicy(c, func(c *call, s adminapi.Settings) error {
 		if err := c.confirmPolicy(c.args[0], s); err != nil {
 			return err
 		}
-		return c.put("policy", path, s)
+		return put(c, "policy", adminapi.PutPolicy(c.args[0], s))
 	})
 }
 
@@ -155,8 +160,8 @@ func (c *call) confirmPolicies(change func([]adminapi.Policy) []adminapi.Policy)
 	if !c.guardsLoss() {
 		return nil
 	}
-	before, err := list[adminapi.Policy](c, "policies")
-	queues, err2 := list[adminapi.Queue](c, "queues", "depth>0")
+	before, err := list(c, adminapi.ListPolicies())
+	queues, err2 := list(c, adminapi.QueuesWithMessages())
 	histories, err3 := adminapi.HistoryQueues(c.Context(), c.api)
 	if err = cmp.Or(err, err2, err3); err != nil && adminapi.StatusOf(err) != http.StatusForbidden {
 		return err
@@ -186,10 +191,15 @@ func updatePolicy(c *call, kind string) error {
 
 func mergePolicy(c *call) error { return putPolicy(c, mergeSettings) }
 
-func mergeSettings(c *call, path string, s adminapi.Settings) error {
+func mergeSettings(c *call, s adminapi.Settings) error {
 	p := adminapi.Policy{Settings: adminapi.Settings{}}
-	return c.api.Edit(c.Context(), path, &p, func() (any, error) {
-		maps.Copy(p.Settings, s)
-		return p.Settings, c.confirmPolicy(c.args[0], p.Settings)
-	})
+	api, err := adminapi.GetPolicy(c.args[0]).IfUnchangedOrAbsent(c.Context(), c.api, &p)
+	if err != nil {
+		return err
+	}
+	maps.Copy(p.Settings, s)
+	if err := c.confirmPolicy(c.args[0], p.Settings); err != nil {
+		return err
+	}
+	return adminapi.PutPolicy(c.args[0], p.Settings).Run(c.Context(), api)
 }

@@ -3,9 +3,6 @@ package cli
 import (
 	"fmt"
 	"io"
-	"maps"
-	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,30 +12,34 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-const (
-	queueColumns = "name depth in_flight consumers age_s paused | " +
-		"delayed bytes unsettled_s full stored delivered redelivered consumed oldest_s dropped_expired dropped_displaced " +
-		"duplicate_ids oldest_id_s"
-	topicColumns = "name subscriptions depth consumers age_s paused | " +
-		"in_flight bytes unsettled_s stored delivered consumed full oldest_s dropped_expired dropped_displaced " +
-		"no_subscription duplicate_ids oldest_id_s"
-	historyColumns = "name records bytes oldest complete_since | retention_ms max_bytes"
-)
+func queueColumns() columns {
+	f := adminapi.FieldsOf[adminapi.Queue]()
+	return columnsOf(&f.Name, &f.Depth, &f.InFlight, &f.Consumers, &f.Due, &f.Paused).
+		andWide(&f.Delayed, &f.Bytes, &f.Unsettled, &f.Full, &f.Stored, &f.Delivered, &f.Redelivered, &f.Consumed,
+			&f.Waiting, &f.Expired, &f.Displaced, &f.DuplicateIDs, &f.OldestID)
+}
+
+func topicColumns() columns {
+	f := adminapi.FieldsOf[adminapi.Queue]()
+	return columnsOf(&f.Name, &f.Subscriptions, &f.Depth, &f.Consumers, &f.Due, &f.Paused).
+		andWide(&f.InFlight, &f.Bytes, &f.Unsettled, &f.Stored, &f.Delivered, &f.Consumed, &f.Full, &f.Waiting,
+			&f.Expired, &f.Displaced, &f.NoSubscription, &f.DuplicateIDs, &f.OldestID)
+}
 
 // addressCommand returns the command queue or topic, according to kind.
-func addressCommand(kind, columns string) *cobra.Command {
+func addressCommand(kind string, columns columns) *cobra.Command {
 	arg := " " + strings.ToUpper(kind)
-	pause := func(method, is string) func(*call) error {
+	pause := func(request func(name string) adminapi.Request[adminapi.Done], is string) func(*call) error {
 		return func(c *call) error {
 			if _, err := c.peek(kind, c.args[0]); err != nil {
 				return err
 			}
-			return c.change(method, addressPath(kind, c.args[0], "pause"), kind+" "+c.args[0], is)
+			return change(c, request(c.args[0]).With(adminapi.OfKind(kind)), kind+" "+c.args[0], is)
 		}
 	}
 	return noun(kind, "Create, inspect, pause and purge "+kind+"s",
 		listing("List the "+kind+"s\nA table has one line for all temporary ones, unless you filter or sort it.",
-			columns, []string{"kind=" + kind}, func(c *call, query url.Values) (shown, total int, err error) {
+			columns, func(c *call, query []adminapi.Parameter) (shown, total int, err error) {
 				return listAddresses(c, kind, columns, query)
 			}),
 		withWatch(onCluster("info"+arg, "Show a "+kind+"'s statistics", func(c *call) error {
@@ -59,26 +60,27 @@ func addressCommand(kind, columns string) *cobra.Command {
 		destructive(onCluster("purge"+arg, "Remove the messages that no consumer holds",
 			func(c *call) error { return c.purgeAddress(kind, c.args[0]) })),
 		onCluster("pause"+arg, "Stop delivery until resumed, even across restarts; sends are still accepted",
-			pause(http.MethodPut, "paused")),
-		onCluster("resume"+arg, "Resume delivery", pause(http.MethodDelete, "resumed")),
+			pause(adminapi.PauseQueue, "paused")),
+		onCluster("resume"+arg, "Resume delivery", pause(adminapi.ResumeQueue, "resumed")),
 		retryCommand(kind),
 		onCluster("why"+arg, "Explain why messages are waiting, and show the policies that apply",
 			func(c *call) error { return why(c, kind) }))
 }
 
 // listAddresses folds the clients' temporary addresses, which would crowd a table.
-func listAddresses(c *call, kind, columns string, query url.Values) (shown, total int, err error) {
+func listAddresses(c *call, kind string, columns columns, query []adminapi.Parameter) (shown, total int, err error) {
+	f := adminapi.FieldsOf[adminapi.Queue]()
+	all := adminapi.ListQueues().With(adminapi.Is(&f.Kind, kind))
 	isTable := c.text("output") == "table" || c.text("output") == "wide"
-	if !isTable || len(query["where"]) > 1 || query.Get("sort") != "" {
-		return c.showList("queues", columns, query)
+	if !isTable || len(c.args) > 0 || c.Flags().Changed("where") || c.text("sort") != "" {
+		return showList(c, all.With(query...), columns)
 	}
-	temporary, err := list[adminapi.Queue](c, "queues", "kind="+kind, "temporary=true")
+	temporary, err := list(c, all, adminapi.Is(&f.Temporary, true))
 	if err != nil {
 		return 0, 0, err
 	}
-	lasting := maps.Clone(query)
-	lasting.Add("where", "temporary=false")
-	if shown, total, err = c.showList("queues", columns, lasting); err != nil || len(temporary) == 0 {
+	lasting := all.With(adminapi.Is(&f.Temporary, false)).With(query...)
+	if shown, total, err = showList(c, lasting, columns); err != nil || len(temporary) == 0 {
 		return shown, total, err
 	}
 	var depth uint64
@@ -106,8 +108,8 @@ func createAddress(c *call, kind string) error {
 			return err
 		}
 	}
-	var done adminapi.Done
-	if err := c.do(http.MethodPut, addressPath(kind, c.args[0]), nil, &done); err != nil {
+	done, err := ask(c, adminapi.CreateQueue(c.args[0]).With(adminapi.OfKind(kind)))
+	if err != nil {
 		if len(c.args) > 1 {
 			c.PrintErrf("warning: the policy %s has been set all the same\n", quoteIfUnsafe(c.args[0]))
 		}
@@ -132,8 +134,10 @@ func creation(existed, madePermanent bool) string {
 }
 
 func queueCommand() *cobra.Command {
-	c := addressCommand(adminapi.KindQueue, queueColumns)
-	histories := lister("histories", "List the histories of queues and topics, also of deleted ones", historyColumns)
+	c := addressCommand(adminapi.KindQueue, queueColumns())
+	f := adminapi.FieldsOf[adminapi.QueueHistory]()
+	histories := lister(adminapi.ListHistories(), "List the histories of queues and topics, also of deleted ones",
+		columnsOf(&f.Name, &f.Records, &f.Bytes, &f.Oldest, &f.CompleteSince).andWide(&f.Retention, &f.MaxBytes))
 	histories.Use, histories.Aliases = "histories", nil
 	c.AddCommand(dedupCommand(), histories)
 	return c
@@ -145,16 +149,17 @@ func why(c *call, kind string) error {
 		return err
 	}
 	reasons, settings := e.Reasons, viaJSON[[]object](e.Settings)
-	answer := object{"name": e.Name, "reasons": reasons, "settings": settings}
+	f := adminapi.FieldsOf[adminapi.Explanation]()
+	answer := object{adminapi.Key(&f.Name): e.Name, adminapi.Key(&f.Reasons): reasons, adminapi.Key(&f.Settings): settings}
 	if len(e.RouteNotes) > 0 {
-		answer["route_notes"] = e.RouteNotes
+		answer[adminapi.Key(&f.RouteNotes)] = e.RouteNotes
 	}
 	if e.Failing > 0 {
-		answer["failing"] = e.Failing
-		answer["retrying"], answer["retries"] = e.Retrying, e.Retries
+		answer[adminapi.Key(&f.Failing)] = e.Failing
+		answer[adminapi.Key(&f.Retrying)], answer[adminapi.Key(&f.Retries)] = e.Retrying, e.Retries
 	}
 	if e.OnHold > 0 {
-		answer["on_hold"] = e.OnHold
+		answer[adminapi.Key(&f.OnHold)] = e.OnHold
 	}
 	return show(c.Command, answer, func(out io.Writer) error {
 		fmt.Fprintf(out, "%s has %d messages, %d of them in flight, and %d consumers\n",
@@ -169,6 +174,6 @@ func why(c *call, kind string) error {
 			_, err := fmt.Fprintln(out, "no policy matches: the defaults apply")
 			return err
 		}
-		return c.writeTable(out, settings, originColumns)
+		return c.writeTable(out, settings, originColumns())
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -52,8 +52,8 @@ func retryNow(c *call, kind string) (err error) {
 	}
 	var total adminapi.RetriedNow
 	for {
-		var done adminapi.RetriedNow
-		if err := c.do(http.MethodPost, addressPath(kind, c.args[0], "retries"), body, &done); err != nil {
+		done, err := ask(c, adminapi.RetryMessages(c.args[0], body).With(adminapi.OfKind(kind)))
+		if err != nil {
 			return err
 		}
 		total.Messages += done.Messages
@@ -78,15 +78,17 @@ func writeRetries(c *call, out io.Writer, kind string, e *adminapi.Explanation) 
 	if len(e.Retries) == 0 {
 		return nil
 	}
-	columns := "id group age_s attempts failures next_attempt state last_error | holds_group"
+	f := adminapi.FieldsOf[adminapi.WaitingRetry]()
+	columns := columnsOf(&f.ID, &f.Group, &f.Age, &f.Attempts, &f.Failures, &f.NextAttempt, &f.State, &f.LastError).
+		andWide(&f.HoldsGroup)
 	if kind == adminapi.KindTopic {
-		columns = strings.Replace(columns, "group", "subscription group", 1)
+		columns.usual = slices.Insert(columns.usual, 1, adminapi.Key(&f.Subscription))
 	}
 	fmt.Fprintf(out, "\nwaiting for a retry (%d of %d):\n", len(e.Retries), e.Failing)
 	rows := viaJSON[[]object](e.Retries)
 	for i, r := range e.Retries {
 		if r.State == adminapi.RetryOnHold {
-			delete(rows[i], "next_attempt") // it has none
+			delete(rows[i], adminapi.Key(&f.NextAttempt)) // it has none
 		}
 	}
 	if err := c.writeTable(out, rows, columns); err != nil {

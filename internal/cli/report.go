@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path"
 	"strings"
 	"time"
 
@@ -19,10 +18,36 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-// reportPaths are the API paths that a report includes. They need only the view permission, which reveals
-// neither secrets nor messages.
-var reportPaths = strings.Fields("status node node/config node/events node/goroutines ../../metrics cluster " +
-	"queues subscriptions consumers connections transactions routes bridges policies roles users")
+// reportPart is a file of a report. Its name lacks the extension.
+type reportPart struct {
+	name    string
+	request interface {
+		Open(context.Context, adminapi.Client) (*http.Response, error)
+	}
+}
+
+// reportParts need only the view permission, which reveals neither secrets nor messages.
+var reportParts = []reportPart{
+	{"status", adminapi.GetStatus()},
+	{"node", adminapi.GetNode()},
+	{"config", adminapi.ListSettings().FirstPage()},
+	listPart(adminapi.ListEvents()),
+	{"goroutines", adminapi.GetGoroutines()},
+	{"metrics", adminapi.GetMetrics()},
+	{"cluster", adminapi.GetCluster()},
+	listPart(adminapi.ListQueues()),
+	listPart(adminapi.ListSubscriptions()),
+	listPart(adminapi.ListConsumers()),
+	listPart(adminapi.ListConnections()),
+	listPart(adminapi.ListPreparedTransactions()),
+	listPart(adminapi.ListRoutes()),
+	listPart(adminapi.ListBridges()),
+	listPart(adminapi.ListPolicies()),
+	listPart(adminapi.ListRoles()),
+	listPart(adminapi.ListUsers()),
+}
+
+func listPart[T any](l adminapi.Listing[T]) reportPart { return reportPart{l.Key(), l.FirstPage()} }
 
 func reportCommand() *cobra.Command {
 	return onCluster("report [FILE|-]", `Write a zip file of diagnostics for a support request
@@ -37,7 +62,7 @@ func report(c *call) error {
 		return fmt.Errorf("%w: refusing to write a zip file to a terminal; name a file or redirect the output",
 			config.ErrUsage)
 	}
-	if err := c.get(adminapi.Path("status"), nil); err != nil {
+	if err := tell(c, adminapi.GetStatus()); err != nil {
 		return err
 	}
 	var missing []string
@@ -53,7 +78,7 @@ func report(c *call) error {
 		return err
 	}
 	return c.printResult(object{"file": name, "missing": missing}, "%s has %d of %d parts", name,
-		len(reportPaths)-len(missing), len(reportPaths))
+		len(reportParts)-len(missing), len(reportParts))
 }
 
 // saveReport is writeReport to a new file, which it removes after an error.
@@ -72,14 +97,14 @@ func (c *call) saveReport(name string) (missing []string, err error) {
 // writeReport writes the zip file, and returns the names of the parts that the node could not provide.
 func (c *call) writeReport(to io.Writer) ([]string, error) {
 	bundle, missing := zip.NewWriter(to), []string{}
-	for _, part := range reportPaths {
-		body, suffix, err := c.fetch(path.Join(adminapi.Path(), part))
+	for _, part := range reportParts {
+		body, suffix, err := c.fetch(part)
 		if err != nil {
 			body = []byte(err.Error())
 			suffix = ".error"
-			missing = append(missing, path.Base(part))
+			missing = append(missing, part.name)
 		}
-		header := zip.FileHeader{Name: path.Base(part) + suffix, Method: zip.Deflate, Modified: time.Now()}
+		header := zip.FileHeader{Name: part.name + suffix, Method: zip.Deflate, Modified: time.Now()}
 		w, err := bundle.CreateHeader(&header)
 		if err != nil {
 			return nil, err
@@ -91,10 +116,10 @@ func (c *call) writeReport(to io.Writer) ([]string, error) {
 	return missing, bundle.Close()
 }
 
-func (c *call) fetch(path string) (body []byte, suffix string, err error) {
+func (c *call) fetch(part reportPart) (body []byte, suffix string, err error) {
 	ctx, cancel := context.WithTimeout(c.Context(), adminTimeout)
 	defer cancel()
-	resp, err := c.api.Open(ctx, http.MethodGet, fmt.Sprintf("%s?limit=%d", path, adminapi.MaxPage), nil)
+	resp, err := part.request.Open(ctx, c.api)
 	if err != nil {
 		return nil, "", err
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -10,8 +9,6 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/config"
 )
-
-const routeColumns = "name state from to copy selector messages | owner"
 
 func routeCommand() *cobra.Command {
 	add := onCluster("add NAME", `Create a route
@@ -28,19 +25,22 @@ Whatever you do not give stays as it is. Each message takes either the old route
 		c.Flags().StringP("selector", "s", "", "take only messages that match this JMS `SELECTOR`")
 		c.Flags().String("owner", "", "suspend the route while this `USER` lacks the permissions for it")
 	}
+	f := adminapi.FieldsOf[adminapi.Route]()
+	columns := columnsOf(&f.Name, &f.State, &f.From, &f.To, &f.Copy, &f.Selector, &f.Messages).andWide(&f.Owner)
 	return noun("route", `Copy or move what is sent to an address
 A route acts in the same step as the send, so it is part of the sender's transaction.`,
-		add, set, lister("routes", "List the routes", routeColumns),
-		inspector("NAME", "route", "routes", "name", routeColumns),
+		add, set, lister(adminapi.ListRoutes(), "List the routes", columns),
+		inspector("NAME", "route", adminapi.ListRoutes(), columns),
 		destructive(onCluster("rm NAME", "Remove a route; its addresses and their messages stay", removeRoute)))
 }
 
 func setRoute(c *call) error {
 	var r adminapi.Route
-	if err := c.get(adminapi.Path("routes", c.args[0]), &r); err != nil {
+	api, err := adminapi.GetRoute(c.args[0]).IfUnchanged(c.Context(), c.api, &r)
+	if err != nil {
 		return err
 	}
-	return putRoute(c, c.api, r.RouteSpec, "changed")
+	return putRoute(c, api, r.RouteSpec, "changed")
 }
 
 // putRoute stores want, with the changes that the flags make.
@@ -61,13 +61,15 @@ func putRoute(c *call, api adminapi.Client, want adminapi.RouteSpec, done string
 	if err := c.checkOwnerFlag(); err != nil {
 		return err
 	}
-	var answer adminapi.Done
-	if err := api.Call(c.Context(), http.MethodPut, adminapi.Path("routes", name), want, &answer); err != nil {
+	answer, err := adminapi.PutRoute(name, want).Do(c.Context(), api)
+	if err != nil {
 		return err
 	}
-	var stored adminapi.Route
-	if want.Owner != "" && c.get(adminapi.Path("routes", name), &stored) == nil && stored.State == adminapi.RouteSuspended {
-		c.PrintErrf("warning: route %s is suspended, because %s is no user or lacks a permission\n", name, stored.Owner)
+	if want.Owner != "" {
+		stored, _ := ask(c, adminapi.GetRoute(name)) // only for the warning
+		if stored.State == adminapi.RouteSuspended {
+			c.PrintErrf("warning: route %s is suspended, because %s is no user or lacks a permission\n", name, stored.Owner)
+		}
 	}
 	return c.printResult(answer, "route %s was %s", name, done)
 }
@@ -75,14 +77,14 @@ func putRoute(c *call, api adminapi.Client, want adminapi.RouteSpec, done string
 func removeRoute(c *call) error {
 	name := c.args[0]
 	if c.is("dry-run") { // a real removal must also work for a manager of the target, who may not see the route
-		if err := c.get(adminapi.Path("routes", name), &adminapi.Route{}); err != nil {
+		if err := tell(c, adminapi.GetRoute(name)); err != nil {
 			return err
 		}
 	}
 	if err := c.confirm("Remove route %s?", name); err != nil {
 		return err
 	}
-	return c.change(http.MethodDelete, adminapi.Path("routes", name), "route "+name, "removed")
+	return change(c, adminapi.DeleteRoute(name), "route "+name, "removed")
 }
 
 // checkOwnerFlag refuses an --owner that would not take effect. A user who does not manage the cluster owns each route
@@ -91,8 +93,7 @@ func (c *call) checkOwnerFlag() error {
 	if !c.Flags().Changed("owner") {
 		return nil
 	}
-	var me adminapi.Identity
-	err := c.get(adminapi.Path("session"), &me)
+	me, err := ask(c, adminapi.GetIdentity())
 	if err != nil || me.User == c.text("owner") || slices.Contains(me.ClusterPermissions, "manage") {
 		return err
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,7 +10,11 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 )
 
-const scheduleColumns = "name state cron zone to last_run next_run unsent cause | messages owner body properties"
+func scheduleColumns() columns {
+	f := adminapi.FieldsOf[adminapi.Schedule]()
+	return columnsOf(&f.Name, &f.State, &f.Cron, &f.Zone, &f.To, &f.LastRun, &f.NextRun, &f.Unsent, &f.Cause).
+		andWide(&f.Messages, &f.Owner, &f.Body, &f.Properties)
+}
 
 func scheduleCommand() *cobra.Command {
 	add := onCluster("add NAME", `Create a schedule, and show its next three times
@@ -27,17 +30,18 @@ Whatever you do not give stays as it is. New times count from now.`, setSchedule
 			"application property as `NAME=VALUE`, or NAME= to remove it; may be repeated")
 		c.Flags().String("owner", "", "suspend the schedule while this `USER` may not send to its address")
 	}
-	pause := func(method, done string) func(*call) error {
-		return func(c *call) error {
-			return c.change(method, adminapi.Path("schedules", c.args[0], "pause"), "schedule "+c.args[0], done)
-		}
+	pause := func(c *call) error {
+		return change(c, adminapi.PauseSchedule(c.args[0]), "schedule "+c.args[0], "paused")
+	}
+	resume := func(c *call) error {
+		return change(c, adminapi.ResumeSchedule(c.args[0]), "schedule "+c.args[0], "resumed")
 	}
 	return noun("schedule", `Send a message at recurring times
 Each due time gives one message. After downtime, one message stands for all the missed times.`,
-		add, set, lister("schedules", "List the schedules, with their last and next runs", scheduleColumns),
-		inspector("NAME", "schedule", "schedules", "name", scheduleColumns),
-		onCluster("pause NAME", "Pause a schedule; the times until it resumes are not due", pause(http.MethodPut, "paused")),
-		onCluster("resume NAME", "Resume a paused schedule", pause(http.MethodDelete, "resumed")),
+		add, set, lister(adminapi.ListSchedules(), "List the schedules, with their last and next runs", scheduleColumns()),
+		inspector("NAME", "schedule", adminapi.ListSchedules(), scheduleColumns()),
+		onCluster("pause NAME", "Pause a schedule; the times until it resumes are not due", pause),
+		onCluster("resume NAME", "Resume a paused schedule", resume),
 		onCluster("run NAME", "Send a schedule's message now, with an ID of its own", runSchedule),
 		destructive(onCluster("rm NAME", "Remove a schedule; the messages that it has sent stay", removeSchedule)))
 }
@@ -52,7 +56,7 @@ func addSchedule(c *call) error {
 
 func setSchedule(c *call) error {
 	var want adminapi.ScheduleSpec
-	api, err := c.api.IfUnchanged(c.Context(), adminapi.Path("schedules", c.args[0]), &want)
+	api, err := adminapi.GetSchedule(c.args[0]).IfUnchanged(c.Context(), c.api, &want)
 	if err != nil {
 		return err
 	}
@@ -97,11 +101,12 @@ func putSchedule(c *call, api adminapi.Client, want adminapi.ScheduleSpec, done 
 	if err := c.checkOwnerFlag(); err != nil {
 		return err
 	}
-	var answer adminapi.StoredSchedule
-	if err := api.Call(c.Context(), http.MethodPut, adminapi.Path("schedules", name), want, &answer); err != nil {
+	answer, err := adminapi.PutSchedule(name, want).Do(c.Context(), api)
+	if err != nil {
 		return err
 	}
-	stored, _ := findOne[adminapi.Schedule](c, "schedule", "schedules", "name="+name) // only for the warnings
+	f := adminapi.FieldsOf[adminapi.Schedule]()
+	stored, _ := findOne(c, "schedule", adminapi.ListSchedules(), adminapi.Is(&f.Name, name)) // only for the warnings
 	switch stored.State {
 	case "suspended":
 		c.PrintErrf("warning: schedule %s is suspended, because %s\n", name, stored.Cause)
@@ -116,8 +121,8 @@ func putSchedule(c *call, api adminapi.Client, want adminapi.ScheduleSpec, done 
 }
 
 func runSchedule(c *call) error {
-	var answer adminapi.ScheduleRun
-	if err := c.do(http.MethodPost, adminapi.Path("schedules", c.args[0], "run"), nil, &answer); err != nil {
+	answer, err := ask(c, adminapi.RunSchedule(c.args[0]))
+	if err != nil {
 		return err
 	}
 	return c.printResult(answer, "schedule %s has sent the message %s", answer.Name, answer.ID)
@@ -126,12 +131,12 @@ func runSchedule(c *call) error {
 func removeSchedule(c *call) error {
 	name := c.args[0]
 	if c.is("dry-run") { // a real removal must also work for an owner who may no longer see the schedule
-		if err := c.get(adminapi.Path("schedules", name), &adminapi.ScheduleSpec{}); err != nil {
+		if err := tell(c, adminapi.GetSchedule(name)); err != nil {
 			return err
 		}
 	}
 	if err := c.confirm("Remove schedule %s?", name); err != nil {
 		return err
 	}
-	return c.change(http.MethodDelete, adminapi.Path("schedules", name), "schedule "+name, "removed")
+	return change(c, adminapi.DeleteSchedule(name), "schedule "+name, "removed")
 }

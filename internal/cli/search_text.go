@@ -68,9 +68,9 @@ func browseText(c *call) error {
 	}
 	limit := cmp.Or(c.number("limit"), adminapi.MaxChainSteps)
 	q := adminapi.ChainQuery{Among: "waiting", MaxSteps: min(limit, adminapi.MaxChainSteps)}
-	columns, address := messageColumns, name
+	columns, address := messageColumns(), name
 	if origin, isHistory := command.CutHistory(name); isHistory {
-		q.Among, columns, address = "history", recordColumns, origin
+		q.Among, columns, address = "history", recordColumns(), origin
 	}
 	q.In = "^" + regexp.QuoteMeta(address) + "$"
 	found, err := c.searchText(q)
@@ -96,5 +96,6 @@ func browseText(c *call) error {
 		}
 		rows = append(rows, hit{m, step.Passage})
 	}
-	return c.table("messages", rows, columns+" passage")
+	columns.wide = append(columns.wide, adminapi.Key(&adminapi.FieldsOf[hit]().Passage))
+	return c.table("messages", rows, columns)
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -10,25 +9,28 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-const subColumns = "topic name depth in_flight consumers age_s durable paused | shared user client id " +
-	"selector_text oldest_s expires_in_s declared"
+func subColumns() columns {
+	f := adminapi.FieldsOf[adminapi.Subscription]()
+	return columnsOf(&f.Topic, &f.Name, &f.Depth, &f.InFlight, &f.Consumers, &f.Due, &f.Durable, &f.Paused).
+		andWide(&f.Shared, &f.User, &f.Client, &f.ID, &f.SelectorText, &f.Waiting, &f.ExpiresIn, &f.Declared)
+}
 
 func subCommand() *cobra.Command {
 	return noun("sub", "Create, list, pause, purge, transfer and delete topic subscriptions",
-		lister("subscriptions", "List the subscriptions", subColumns),
+		lister(adminapi.ListSubscriptions(), "List the subscriptions", subColumns()),
 		createSubCommand(), transferSubCommand(),
 		subVerb("info TOPIC NAME", "Show a subscription",
-			func(c *call, x adminapi.Subscription) error { return c.details(x, subColumns) }),
+			func(c *call, x adminapi.Subscription) error { return c.details(x, subColumns()) }),
 		destructive(subVerb("rm TOPIC NAME", "Delete a subscription that has no consumers, with its messages", deleteSub)),
 		destructive(subVerb("purge TOPIC NAME", "Remove a subscription's waiting messages; other subscriptions keep theirs",
 			purgeSub)),
 		subVerb("pause TOPIC NAME", "Stop delivering to a subscription's consumers; it still receives messages",
 			func(c *call, x adminapi.Subscription) error {
-				return c.changeSub(x, http.MethodPut, "paused", nil, "pause")
+				return c.changeSub(x, adminapi.PauseSubscription(x.Topic, x.ID), "paused", nil)
 			}),
 		subVerb("resume TOPIC NAME", "Resume delivery, unless the topic is paused",
 			func(c *call, x adminapi.Subscription) error {
-				return c.changeSub(x, http.MethodDelete, "resumed", nil, "pause")
+				return c.changeSub(x, adminapi.ResumeSubscription(x.Topic, x.ID), "resumed", nil)
 			}))
 }
 
@@ -38,12 +40,13 @@ func subVerb(use, about string, run func(*call, adminapi.Subscription) error) *c
 		if _, err := c.peek(adminapi.KindTopic, c.args[0]); err != nil {
 			return err
 		}
-		name := "name=" + c.args[1]
+		f := adminapi.FieldsOf[adminapi.Subscription]()
+		name := adminapi.Is(&f.Name, c.args[1])
 		if c.args[1] == "-" && c.text("id") != "" {
-			name = "name~^-?$"
+			name = adminapi.Matches(&f.Name, "^-?$")
 		}
-		x, err := findOne[adminapi.Subscription](c, "subscription "+c.args[1], "subscriptions",
-			"topic="+c.args[0], name, exactly("id", c.text("id")))
+		x, err := findOne(c, "subscription "+c.args[1], adminapi.ListSubscriptions(),
+			adminapi.Is(&f.Topic, c.args[0]), name, ifGiven(&f.ID, c.text("id")))
 		if err != nil {
 			return err
 		}
@@ -59,7 +62,7 @@ func deleteSub(c *call, x adminapi.Subscription) error {
 		x.Name, x.Topic, input.Counted(x.Depth, "message")); err != nil {
 		return err
 	}
-	return c.changeSub(x, http.MethodDelete, "deleted", &x.Depth)
+	return c.changeSub(x, adminapi.DeleteSubscription(x.Topic, x.ID), "deleted", &x.Depth)
 }
 
 func purgeSub(c *call, x adminapi.Subscription) error {
@@ -70,18 +73,17 @@ func purgeSub(c *call, x adminapi.Subscription) error {
 			return err
 		}
 	}
-	return c.changeSub(x, http.MethodPost, "purged", &waiting, "purge")
+	return c.changeSub(x, adminapi.PurgeSubscription(x.Topic, x.ID), "purged", &waiting)
 }
 
 // changeSub makes a request about a subscription. said is as for doRemoval, and nil if it removes no message.
-func (c *call) changeSub(x adminapi.Subscription, method, done string, said *uint64, part ...string) error {
-	path := adminapi.Path(append([]string{"queues", x.Topic, "subscriptions", x.ID}, part...)...)
+func (c *call) changeSub(x adminapi.Subscription, r adminapi.Request[adminapi.Done], done string, said *uint64) error {
 	const subject = "subscription %q with %d messages"
 	if said == nil || c.is("dry-run") {
-		return c.change(method, path, fmt.Sprintf(subject, x.Name, x.Depth), done)
+		return change(c, r, fmt.Sprintf(subject, x.Name, x.Depth), done)
 	}
-	var answer adminapi.Done
-	if err := c.doRemoval(method, path, said, &answer); err != nil {
+	answer, err := c.doRemoval(r, said)
+	if err != nil {
 		return err
 	}
 	return c.printResult(answer, subject+" was %s", x.Name, answer.Removed, done)
@@ -99,12 +101,12 @@ consumer that asks for it with another selector is refused. One that attaches to
 it as it is.
 
 The command never replaces a subscription. It needs feature level 3, and level 11 to declare it.`, func(c *call) error {
-		var done adminapi.CreatedSubscription
 		s.Name = c.args[1]
 		if _, err := c.peek(adminapi.KindTopic, c.args[0]); err != nil {
 			return err
 		}
-		if err := c.do(http.MethodPost, adminapi.Path("queues", c.args[0], "subscriptions"), s, &done); err != nil {
+		done, err := ask(c, adminapi.CreateSubscription(c.args[0], s))
+		if err != nil {
 			return err
 		}
 		return c.printResult(done, "subscription %q of topic %s was %s for user %s", done.Name, done.Topic,
@@ -122,7 +124,7 @@ func transferSubCommand() *cobra.Command {
 Use it when a program gets a new login. The subscription must have no consumers. The command needs
 the manage permission on $cluster, and feature level 11.`, func(c *call, x adminapi.Subscription) error {
 		to := adminapi.SubscriptionOwner{User: c.args[2]}
-		if err := c.do(http.MethodPut, adminapi.Path("queues", x.Topic, "subscriptions", x.ID, "owner"), to, nil); err != nil {
+		if err := tell(c, adminapi.TransferSubscription(x.Topic, x.ID, to)); err != nil {
 			return err
 		}
 		return c.printResult(object{"topic": x.Topic, "name": x.Name, "user": to.User},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -17,14 +16,18 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-const topColumns = "name in/s out/s redelivered/s depth in_flight consumers age_s | unsettled_s bytes oldest_s"
-
 // queueRates is a queue with its rates, in messages per second.
 type queueRates struct {
 	adminapi.Queue
 	In             uint64 `json:"in/s"`
 	Out            uint64 `json:"out/s"`
 	RedeliveryRate uint64 `json:"redelivered/s"`
+}
+
+func topColumns() columns {
+	f := adminapi.FieldsOf[queueRates]()
+	return columnsOf(&f.Name, &f.In, &f.Out, &f.RedeliveryRate, &f.Depth, &f.InFlight, &f.Consumers, &f.Due).
+		andWide(&f.Unsettled, &f.Bytes, &f.Waiting)
 }
 
 // rates remembers the previous sample.
@@ -38,7 +41,7 @@ type rates struct {
 
 // sample returns all queues with their rates since the previous sample, busiest first, and their sum.
 func (r *rates) sample(c *call) (all []queueRates, sum queueRates, err error) {
-	queues, err := list[adminapi.Queue](c, "queues")
+	queues, err := list(c, adminapi.ListQueues())
 	if err != nil {
 		return nil, sum, err
 	}
@@ -102,10 +105,11 @@ func (r *rates) draw(c *call, columns int) error {
 	if err != nil {
 		return err
 	}
-	var cl adminapi.Cluster
-	var st adminapi.Status
-	prepared, err := list[object](c, "transactions", "heuristic=false")
-	if err = cmp.Or(err, c.get(adminapi.Path("cluster"), &cl), c.get(adminapi.Path("status"), &st)); err != nil {
+	tx := adminapi.FieldsOf[adminapi.Transaction]()
+	prepared, err := list(c, adminapi.ListPreparedTransactions(), adminapi.Is(&tx.Heuristic, false))
+	cl, err2 := ask(c, adminapi.GetCluster())
+	st, err3 := ask(c, adminapi.GetStatus())
+	if err = cmp.Or(err, err2, err3); err != nil {
 		return err
 	}
 	problems := c.stoppedWork()
@@ -134,9 +138,10 @@ func (r *rates) draw(c *call, columns int) error {
 		}
 		c.writeAttention(out, problems, 3)
 		fmt.Fprintln(out)
-		err := c.writeMembers(out, &cl, nil, "node name role state connections")
+		f := adminapi.FieldsOf[memberRow]()
+		err := c.writeMembers(out, &cl, nil, columnsOf(&f.Node, &f.Name, &f.Role, &f.State, &f.Connections))
 		fmt.Fprintln(out)
-		return cmp.Or(err, c.writeTable(out, viaJSON[[]object](first), topColumns))
+		return cmp.Or(err, c.writeTable(out, viaJSON[[]object](first), topColumns()))
 	})
 }
 
@@ -146,9 +151,9 @@ func eventsCommand() *cobra.Command {
 		func(c *call) error {
 			var seen events.Event
 			failing := false
+			wanted := adminapi.Matches(&adminapi.FieldsOf[events.Event]().Code, append(c.args, "")[0])
 			for first := true; first || (c.is("watch") && sleep(c.Context(), time.Second)); first = false {
-				all, _, err := adminapi.List[events.Event](c.Context(), c.api, adminapi.Path("node", "events"), "events",
-					url.Values{"where": {"event~" + append(c.args, "")[0]}})
+				all, err := list(c, adminapi.ListEvents(), wanted)
 				if err != nil && first {
 					return err
 				}

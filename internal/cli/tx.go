@@ -3,8 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +11,11 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-const txColumns = "xid state heuristic age_s user client holds sends | id prepared-at decided-at"
+func txColumns() columns {
+	f := adminapi.FieldsOf[adminapi.Transaction]()
+	return columnsOf(&f.XID, &f.State, &f.Heuristic, &f.Age, &f.User, &f.Client, &f.Holds, &f.Sends).
+		andWide(&f.ID, &f.PreparedAt, &f.DecidedAt)
+}
 
 func txCommand() *cobra.Command {
 	verbs := []*cobra.Command{
@@ -25,27 +27,31 @@ func txCommand() *cobra.Command {
 	for _, c := range verbs {
 		c.Flags().String("user", "", "`NAME` of the owner, if several users have the same XID")
 	}
-	open := activityLister("transactions", "List the open transactions on all nodes",
-		"connection user client age_s idle_s holds sends | session id reason node")
+	f := adminapi.FieldsOf[adminapi.OpenTransaction]()
+	open := activityLister(adminapi.ListOpenTransactions(), adminapi.ListNodeTransactions(),
+		"List the open transactions on all nodes",
+		columnsOf(&f.Connection, &f.User, &f.Client, &f.Age, &f.Idle, &f.Holds, &f.Sends).
+			andWide(&f.Session, &f.ID, &f.Reason, &f.Node))
 	open.Use, open.Aliases = "open [REGEXP]", nil
 	return noun("tx", `Inspect transactions, and decide abandoned prepared ones
 A prepared transaction waits for its owner indefinitely, and the messages that it consumed stay
 locked. Deciding it yourself is a heuristic decision: the owner may have decided the opposite,
 for example in its database, so check there first. The owner learns of your decision when it
 next asks. Until then the transaction stays in the list, unless you use "tx forget".`,
-		append(verbs, open, lister("transactions",
-			"List prepared transactions with their owner, age and messages per address", txColumns))...)
+		append(verbs, open, lister(adminapi.ListPreparedTransactions(),
+			"List prepared transactions with their owner, age and messages per address", txColumns()))...)
 }
 
 func (c *call) transaction() (adminapi.Transaction, error) {
-	return findOne[adminapi.Transaction](c, "prepared transaction "+c.args[0], "transactions", "xid="+c.args[0],
-		exactly("user", c.text("user")))
+	f := adminapi.FieldsOf[adminapi.Transaction]()
+	return findOne(c, "prepared transaction "+c.args[0], adminapi.ListPreparedTransactions(),
+		adminapi.Is(&f.XID, c.args[0]), ifGiven(&f.User, c.text("user")))
 }
 
 func showTx(c *call) error {
 	x, err := c.transaction()
 	if err == nil {
-		return c.details(x, txColumns)
+		return c.details(x, txColumns())
 	}
 	if _, _, noID := command.ParseTokenTx(c.args[0]); noID != nil && errors.Is(err, errNoItem) {
 		return fmt.Errorf("%w. An XID is listed from its prepare until its owner has decided it, or has learned of an "+
@@ -53,17 +59,18 @@ func showTx(c *call) error {
 	} else if noID != nil {
 		return err
 	}
-	var outcome adminapi.Outcome
-	if err := c.get(adminapi.Path("outcomes", c.args[0]), &outcome); err != nil {
+	outcome, err := ask(c, adminapi.GetOutcome(c.args[0]))
+	if err != nil {
 		return err
 	}
+	f := adminapi.FieldsOf[adminapi.Outcome]()
 	if outcome.State == command.TxOpen.String() {
-		return c.details(outcome, "id state why")
+		return c.details(outcome, columnsOf(&f.ID, &f.State, &f.Why))
 	}
 	if outcome.State != command.TxExpired.String() {
-		return c.details(outcome, "id state reason decided-at xid")
+		return c.details(outcome, columnsOf(&f.ID, &f.State, &f.Reason, &f.DecidedAt, &f.XID))
 	}
-	return c.details(outcome, "id state why retention")
+	return c.details(outcome, columnsOf(&f.ID, &f.State, &f.Why, &f.Retention))
 }
 
 func decideCommand(action, about, done string) *cobra.Command {
@@ -82,7 +89,6 @@ func decideCommand(action, about, done string) *cobra.Command {
 				return err
 			}
 		}
-		query := url.Values{"user": {x.User}, "xid": {x.XID}}.Encode()
-		return c.change(http.MethodPost, adminapi.Path("transactions", action)+"?"+query, x.XID+" of "+x.User, done)
+		return change(c, adminapi.DecideTransaction(action).With(adminapi.Deciding(&x)...), x.XID+" of "+x.User, done)
 	}))
 }

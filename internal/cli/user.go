@@ -32,13 +32,17 @@ func userCommand() *cobra.Command {
 		x.Flags().Bool("openmq-digest", false, "allow Open MQ's digest login, which stores an unsalted hash of the "+
 			"password; a new password keeps this choice unless you give --openmq-digest=false")
 	}
+	f := adminapi.FieldsOf[adminapi.User]()
 	return noun("user", `Manage users
 Passwords are read from the terminal, or from the first line of a file or standard input. They
 are never taken from the command line, where other users could see them. The cluster stores only
 salted hashes, unless you give --openmq-digest.`, add, passwd, testLoginCommand(),
-		lister("users", "List the users", "name password roles grants | source limits openmq_digest changed old_password"),
-		inspector("USER", "user", "users", "name",
-			"name source password openmq_digest roles grants limits changed old_password"),
+		lister(adminapi.ListUsers(), "List the users",
+			columnsOf(&f.Name, &f.Password, &f.Roles, &f.Grants).
+				andWide(&f.Source, &f.Limits, &f.Digest, &f.Changed, &f.OldPassword)),
+		inspector("USER", "user", adminapi.ListUsers(),
+			columnsOf(&f.Name, &f.Source, &f.Password, &f.Digest, &f.Roles, &f.Grants, &f.Limits, &f.Changed,
+				&f.OldPassword)),
 		destructive(onCluster("roles USER ROLE...", "Replace a user's roles; - removes all", func(c *call) error {
 			return c.editAccess(func(a *adminapi.Access) error {
 				a.Roles = slices.DeleteFunc(c.args[1:], func(role string) bool { return role == "-" })
@@ -68,7 +72,8 @@ func removeUser(c *call) error {
 			return err
 		}
 	}
-	return c.remove("user", "users", "name")
+	f := adminapi.FieldsOf[adminapi.User]()
+	return removeItem(c, "user", adminapi.ListUsers(), &f.Name, adminapi.DeleteUser(c.args[0]))
 }
 
 // oneName accepts exactly one argument. Its error explains that a password is not one.
@@ -83,14 +88,10 @@ func oneName(c *cobra.Command, args []string) error {
 func addUser(c *call, roles []string) error {
 	body, err := passwordBody(c)
 	for _, role := range roles { // check the roles before creating the user
-		err = cmp.Or(err, c.get(adminapi.Path("roles", role), nil))
-	}
-	path := adminapi.Path("users", c.args[0])
-	if c.is("inherit") {
-		path += "?inherit=true"
+		err = cmp.Or(err, tell(c, adminapi.GetRole(role)))
 	}
 	if err == nil {
-		err = c.api.OnlyNew().Call(c.Context(), http.MethodPut, path, body, nil)
+		err = adminapi.PutUser(c.args[0], body).With(adminapi.Inherit.If(c.is("inherit"))).Run(c.Context(), c.api.OnlyNew())
 	}
 	if err != nil {
 		return err
@@ -101,26 +102,26 @@ func addUser(c *call, roles []string) error {
 			`user %s was created; give it permissions with "oncemq grant set" or "oncemq user roles"`,
 			c.args[0])
 	}
-	if err := c.do(http.MethodPut, adminapi.Path("users", c.args[0], "access"), adminapi.Access{Roles: roles}, nil); err != nil {
+	if err := tell(c, adminapi.PutUserAccess(c.args[0], adminapi.Access{Roles: roles})); err != nil {
 		return fmt.Errorf("user %s was created, but setting its roles failed: %w", c.args[0], err)
 	}
 	return c.printResult(result, "user %s was created with roles: %s", c.args[0], strings.Join(roles, ", "))
 }
 
-func passwordBody(c *call) (object, error) {
+func passwordBody(c *call) (body adminapi.PasswordBody, _ error) {
 	if !c.is("no-password") {
 		p, err := newPassword(c)
-		body := object{"password": string(p)}
+		body.Password = new(string(p))
 		if c.Flags().Changed("openmq-digest") {
-			body["openmq_digest"] = c.is("openmq-digest")
+			body.Digest = new(c.is("openmq-digest"))
 		}
 		return body, err
 	}
 	if c.is("openmq-digest") {
-		return nil, fmt.Errorf("%w: --openmq-digest needs a password", config.ErrUsage)
+		return body, fmt.Errorf("%w: --openmq-digest needs a password", config.ErrUsage)
 	}
 	if c.text("password-file") != "" {
-		return nil, fmt.Errorf("%w: --no-password and --password-file are mutually exclusive", config.ErrUsage)
+		return body, fmt.Errorf("%w: --no-password and --password-file are mutually exclusive", config.ErrUsage)
 	}
-	return object{"password": nil}, nil
+	return body, nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,14 +24,14 @@ NAME is a local user or a directory account. For an access token, give any name.
 }
 
 func testLogin(c *call) (err error) {
-	body := object{}
+	var body adminapi.LoginTestBody
 	if file := c.text("password-file"); file != "" {
-		if body["password"], err = readSecret(c.Command, file, input.Password); err != nil {
+		if body.Password, err = readSecret(c.Command, file, input.Password); err != nil {
 			return err
 		}
 	}
-	var t adminapi.LoginTest
-	if err := c.do(http.MethodPost, adminapi.Path("users", c.args[0], "login-test"), body, &t); err != nil {
+	t, err := ask(c, adminapi.TestLogin(c.args[0], body))
+	if err != nil {
 		return err
 	}
 	lines := []string{"source    " + t.Source}

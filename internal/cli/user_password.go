@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -33,10 +32,10 @@ func changePassword(c *call) error {
 	}
 	earlier := "connections with an earlier one are closed"
 	if c.is("retain-current") {
-		body["retain_current"] = true
+		body.RetainCurrent = true
 		earlier = "the old password works until --discard-old"
 	}
-	if err := c.do(http.MethodPut, adminapi.Path("users", c.args[0], "password"), body, nil); err != nil {
+	if err := tell(c, adminapi.ChangePassword(c.args[0], body)); err != nil {
 		return err
 	}
 	return c.printPasswordChange("user %s has a new password; %s", c.args[0], earlier)
@@ -45,7 +44,7 @@ func changePassword(c *call) error {
 // printPasswordChange adds the user's API tokens to the result, because whoever knew a password may have made one.
 func (c *call) printPasswordChange(format string, args ...any) error {
 	user, text := c.args[0], fmt.Sprintf(format, args...)
-	found, err := list[adminapi.User](c, "users", "name="+user)
+	found, err := list(c, adminapi.ListUsers(), adminapi.Is(&adminapi.FieldsOf[adminapi.User]().Name, user))
 	if err != nil { // the change is made, and needs no permission to view
 		c.PrintErrln("warning: any API tokens of the user stay valid, and cannot be listed:", err)
 	}
@@ -76,7 +75,7 @@ func discardOldPassword(c *call) error {
 			return err
 		}
 	}
-	if err := c.do(http.MethodDelete, adminapi.Path("users", user, "old-password"), nil, nil); err != nil {
+	if err := tell(c, adminapi.DiscardOldPassword(user)); err != nil {
 		return err
 	}
 	return c.printPasswordChange("only the newest password of user %s works now", user)
@@ -84,7 +83,7 @@ func discardOldPassword(c *call) error {
 
 // oldPasswordWarning says which of a user's connections would close with the old password, or returns "".
 func oldPasswordWarning(c *call, user string) string {
-	all, err := list[adminapi.Connection](c, "connections", "user="+user)
+	all, err := list(c, adminapi.ListConnections(), adminapi.Is(&adminapi.FieldsOf[adminapi.Connection]().User, user))
 	if err != nil {
 		return fmt.Sprint("the connections are not checked: ", err)
 	}

@@ -27,7 +27,7 @@ func (c Client) OpenBackup(ctx context.Context, rate int64, stale bool) (io.Read
 		const largestWrite = 4 << 20 // the node pauses after each write to keep to the rate
 		c.Timeout += time.Duration(largestWrite/rate) * time.Second
 	}
-	resp, err := c.Open(ctx, http.MethodGet, fmt.Sprintf("/api/v1/backup?rate=%d&stale=%t", rate, stale), nil)
+	resp, err := c.Open(ctx, http.MethodGet, fmt.Sprintf("%s?rate=%d&stale=%t", GetBackup().path, rate, stale), nil)
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,7 @@ func (c Client) Chain(
 	if q.MaxSteps != 0 {
 		query.Set("max-steps", strconv.FormatUint(q.MaxSteps, 10))
 	}
-	path := Path("trace", "chain") + "?" + query.Encode()
+	path := TraceChain().path + "?" + query.Encode()
 	err = c.onAnyNode(ctx, http.MethodGet, path, func(node Client) error {
 		resp, err := node.open(ctx, http.MethodGet, path, nil)
 		if err != nil {

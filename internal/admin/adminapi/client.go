@@ -7,11 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
-	"reflect"
-	"strconv"
 	"sync"
 	"time"
 
@@ -131,56 +128,4 @@ func Call(ctx context.Context, addr, method, path string, body, answer any) erro
 func (c Client) OnlyNew() Client {
 	c.Header = http.Header{"If-None-Match": {"*"}}
 	return c
-}
-
-// IfUnchanged reads the object at path into now. It returns a client whose changes fail with 412 unless the object is
-// still the same.
-func (c Client) IfUnchanged(ctx context.Context, path string, now any) (Client, error) {
-	tag, err := c.call(ctx, http.MethodGet, path, nil, now)
-	c.Header = http.Header{"If-Match": {tag}}
-	return c, err
-}
-
-// Edit does a read-modify-write. It reads the object at path into now, which stays unchanged if there is no
-// such object. It then stores the body that edit returns. It fails with 412 if the object has changed in
-// between.
-func (c Client) Edit(ctx context.Context, path string, now any, edit func() (body any, err error)) error {
-	c, err := c.IfUnchanged(ctx, path, now)
-	if StatusOf(err) == http.StatusNotFound {
-		c = c.OnlyNew()
-	} else if err != nil {
-		return err
-	}
-	body, err := edit()
-	if err != nil {
-		return err
-	}
-	return c.Call(ctx, http.MethodPut, path, body, nil)
-}
-
-// List returns the items under key at path, and their total number. It reads all pages, or only one if query
-// has a limit.
-func List[T any](
-	ctx context.Context, c Source, path, key string, query url.Values,
-) (all []T, total int, err error) {
-	q := url.Values{"limit": {strconv.Itoa(MaxPage)}}
-	maps.Copy(q, query)
-	// A struct type with the key in its tag lets the response be decoded in one pass.
-	form := reflect.StructOf([]reflect.StructField{
-		{Name: "Items", Type: reflect.TypeFor[[]T](), Tag: reflect.StructTag("json:" + strconv.Quote(key))},
-		{Name: "Total", Type: reflect.TypeFor[int]()},
-		{Name: "Next", Type: reflect.TypeFor[int]()},
-	})
-	for all = []T{}; ; {
-		page := reflect.New(form).Elem()
-		if err := c.Call(ctx, http.MethodGet, path+"?"+q.Encode(), nil, page.Addr().Interface()); err != nil {
-			return nil, 0, err
-		}
-		all = append(all, page.Field(0).Interface().([]T)...)
-		next := page.Field(2).Int()
-		if next == 0 || query.Has("limit") {
-			return all, int(page.Field(1).Int()), nil
-		}
-		q.Set("offset", strconv.FormatInt(next, 10))
-	}
 }

@@ -103,14 +103,26 @@ const DefaultGrace = 8 * time.Second
 // JoinBody asks for a join token. Lifetime is a time such as 24h, and Replace is the ID of a member.
 type JoinBody struct {
 	Lifetime string `json:"lifetime"`
-	Replace  uint64 `json:"replace"`
-	Site     string `json:"site"`
+	Replace  uint64 `json:"replace,omitempty"`
+	Site     string `json:"site,omitempty"` // an older node refuses the key
 }
 
 // RemoveBody names the members to remove, by their IDs.
 type RemoveBody struct {
 	Nodes []uint64 `json:"nodes"`
 }
+
+// Leaving answers a removal of members. It is a map, as generated clients know it.
+type Leaving map[string][]uint64
+
+// Nodes returns the IDs of the members that are being removed.
+func (l Leaving) Nodes() []uint64 { return l["leaving"] }
+
+// Leader answers a move of the leadership. It is a map, as generated clients know it.
+type Leader map[string]uint64
+
+// Node returns the ID of the new leader.
+func (l Leader) Node() uint64 { return l["leader"] }
 
 // TransferBody names the next leader, by its ID.
 type TransferBody struct {
@@ -121,7 +133,7 @@ type TransferBody struct {
 type OverBody struct {
 	Over string `json:"over"`
 	// Grace is how long a drain lets a client finish the messages that it holds, such as "1m". The default is 8 s.
-	Grace string `json:"grace"`
+	Grace string `json:"grace,omitempty"`
 }
 
 // RoleStandby is the Member.Role of a standby.

@@ -214,7 +214,7 @@ func (f *Failover) probe(ctx context.Context, c Client, candidates []int, reason
 			candidates = candidates[1:]
 			pending++
 			reasons[i] = fmt.Errorf("%s is silent", f.Nodes[i].Addr)
-			probing.Go(func() { results <- result{i, c.at(&f.Nodes[i]).Call(ctx, http.MethodGet, "/readyz", nil, nil)} })
+			probing.Go(func() { results <- result{i, CheckReady().Run(ctx, c.at(&f.Nodes[i]))} })
 		}
 		select {
 		case r := <-results:

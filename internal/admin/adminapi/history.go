@@ -33,7 +33,7 @@ func (h *QueueHistory) AsQueue() Queue {
 
 // HistoryQueues returns the histories that have records, for [RiskOf]. Below feature level 6 there are none.
 func HistoryQueues(ctx context.Context, api Client) ([]Queue, error) {
-	all, _, err := List[QueueHistory](ctx, api, Path("histories"), "histories", nil)
+	all, err := ListHistories().All(ctx, api)
 	if StatusOf(err) == http.StatusNotImplemented {
 		return nil, nil
 	}

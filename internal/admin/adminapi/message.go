@@ -109,7 +109,7 @@ func (c Client) Browse(ctx context.Context, b Browse, fn func(*Message) error) (
 }
 
 func (c Client) browseOnce(ctx context.Context, b Browse, fn func(*Message) error) (Slice, error) {
-	path := fmt.Sprintf("%s?incarnation=%d&after=%d&bodies=%t&selector=%s", Path("queues", b.Queue, "messages"),
+	path := fmt.Sprintf("%s?incarnation=%d&after=%d&bodies=%t&selector=%s", BrowseMessages(b.Queue).path,
 		b.Incarnation, b.After, !b.NoBodies, url.QueryEscape(b.Selector))
 	if n := b.Narrow; n != (Narrowing{}) {
 		path += fmt.Sprintf("&since=%s&until=%s&newest-first=%t&subscription=%s",

@@ -168,14 +168,7 @@ type SubscriptionOwner struct {
 	User string `json:"user"`
 }
 
-// MaxRemoved is the query parameter that limits how many messages a deletion or a purge may remove.
-const MaxRemoved = "max-removed"
-
-// RemovingAtMost adds MaxRemoved to a path, which may have a query.
-func RemovingAtMost(path string, messages uint64) string {
-	separator := "?"
-	if strings.Contains(path, "?") {
-		separator = "&"
-	}
-	return fmt.Sprint(path, separator, MaxRemoved, "=", messages)
+// QueuesWithMessages lists the queues and topics that are not empty.
+func QueuesWithMessages() Listing[Queue] {
+	return ListQueues().With(IsPositive(&FieldsOf[Queue]().Depth))
 }

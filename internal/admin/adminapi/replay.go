@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/admin/replay"
@@ -29,7 +27,7 @@ type ReplayReport struct {
 func (c Client) Replay(
 	ctx context.Context, source string, request ReplayRequest, progress func(ReplayReport),
 ) (latest ReplayReport, err error) {
-	resp, err := c.Open(ctx, http.MethodPost, Path("queues", source, "replays"), request)
+	resp, err := ReplayMessages(source, request).Open(ctx, c)
 	if err != nil {
 		return latest, err
 	}
@@ -56,13 +54,12 @@ func (c Client) Replay(
 // UnreadWarning returns a sentence if a queue has no consumers and a route moves its messages on, because moved and
 // replayed messages take no routes. It returns "" otherwise, or if the node hides the queue.
 func UnreadWarning(ctx context.Context, from Source, queue string) string {
-	routes, _, err := List[Route](ctx, from, Path("routes"), "routes", url.Values{"where": {"from=" + queue}})
+	routes, err := ListRoutes().With(Is(&FieldsOf[Route]().From, queue)).All(ctx, from)
 	at := slices.IndexFunc(routes, func(r Route) bool { return !r.Copy })
 	if err != nil || at < 0 {
 		return ""
 	}
-	var q Queue
-	err = from.Call(ctx, http.MethodGet, Path("queues", queue), nil, &q)
+	q, err := GetQueue(queue).Do(ctx, from)
 	if err != nil || q.Kind != KindQueue || q.Consumers > 0 {
 		return ""
 	}

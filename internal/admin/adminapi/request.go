@@ -73,7 +73,7 @@ func (c Client) refuseOldNode(ctx context.Context, path string) error {
 		return nil
 	}
 	c.Recent = nil
-	_, err := c.callOnce(ctx, http.MethodOptions, Path("dead-letter-targets"), nil, nil)
+	_, err := c.callOnce(ctx, http.MethodOptions, ListDeadLetterTargets().request.path, nil, nil)
 	switch StatusOf(err) {
 	case http.StatusNotFound:
 		return fmt.Errorf("%s is not a node of v0.9.0 or later: upgrade it first, or use its own oncemq", c.Addr)

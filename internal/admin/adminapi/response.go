@@ -1,5 +1,6 @@
 package adminapi
 
+// These are the media types of responses.
 const (
 	JSONType    = "application/json"
 	LinesType   = "application/x-ndjson"

@@ -92,3 +92,10 @@ func checkOwner(name string) error {
 	}
 	return nil
 }
+
+// CreateWithRoutes is CreateQueue that also puts the routes from the new address, in the same step.
+func CreateWithRoutes(name string, routes map[string]RouteSpec) Request[Done] {
+	r := CreateQueue(name).With(Parameter{"routes", "true"})
+	r.body = FirstRoutes{Routes: routes}
+	return r
+}

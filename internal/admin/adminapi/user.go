@@ -68,7 +68,7 @@ type Token struct {
 
 // LifetimeBody has the lifetime of an API token, such as 720h. Without one, the token does not expire.
 type LifetimeBody struct {
-	Lifetime string `json:"lifetime"`
+	Lifetime string `json:"lifetime,omitempty"`
 }
 
 // ShowAccess is the inverse of Access.Parse. The result shares a.Roles.

@@ -6,7 +6,6 @@ package definitions
 import (
 	"cmp"
 	"context"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -67,14 +66,15 @@ func (f *File) TrimForDevelopment(have *File) error {
 // addresses, wildcard addresses, event topics and default dead-letter queues. It also omits the subscriptions that the
 // file could not create in an empty cluster.
 func Export(ctx context.Context, api adminapi.Client) (*File, error) {
-	queues, _, err := adminapi.List[adminapi.Queue](ctx, api, adminapi.Path("queues"), "queues",
-		url.Values{"fields": {"name,kind,temporary,depth,bytes,consumers,subscriptions"}})
+	q := adminapi.FieldsOf[adminapi.Queue]()
+	needed := adminapi.Keys(&q.Name, &q.Kind, &q.Temporary, &q.Depth, &q.Bytes, &q.Consumers, &q.Subscriptions)
+	queues, err := adminapi.ListQueues().With(adminapi.Only(needed...)).All(ctx, api)
 	if err != nil {
 		return nil, err
 	}
-	policies, _, err := adminapi.List[adminapi.Policy](ctx, api, adminapi.Path("policies"), "policies", nil)
-	roles, _, err2 := adminapi.List[adminapi.Role](ctx, api, adminapi.Path("roles"), "roles", nil)
-	users, _, err3 := adminapi.List[adminapi.User](ctx, api, adminapi.Path("users"), "users", nil)
+	policies, err := adminapi.ListPolicies().All(ctx, api)
+	roles, err2 := adminapi.ListRoles().All(ctx, api)
+	users, err3 := adminapi.ListUsers().All(ctx, api)
 	f := &File{
 		Policies: map[string]adminapi.Settings{}, Roles: map[string]adminapi.Access{}, Users: map[string]adminapi.Access{},
 		found: map[string]adminapi.Queue{}, hasUser: map[string]bool{}, hasSecret: map[string]bool{},
@@ -129,7 +129,7 @@ func (f *File) findHistories(ctx context.Context, api adminapi.Client) (err erro
 }
 
 func (f *File) exportBridges(ctx context.Context, api adminapi.Client) error {
-	bridges, _, err := adminapi.List[adminapi.Bridge](ctx, api, adminapi.Path("bridges"), "bridges", nil)
+	bridges, err := adminapi.ListBridges().All(ctx, api)
 	f.Bridges = map[string]adminapi.BridgeSpec{}
 	for _, b := range bridges {
 		if b.State != command.BridgeRemoving.String() {

@@ -2,12 +2,9 @@ package definitions
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
-	"net/url"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
@@ -41,8 +38,8 @@ type Change struct {
 	WithSource bool `json:"-"`
 
 	routes    map[string]adminapi.RouteSpec // those that start at a new address
-	deletes   string                        // the path of the subscription that it removes or replaces, or empty
-	transfers string                        // the path of the subscription's owner if it changes that, or empty
+	deletes   *adminapi.Subscription        // the one that it removes or replaces, or nil
+	transfers *adminapi.Subscription        // the one whose owner it changes, or nil
 	loss      string                        // why Check refuses it, or empty
 }
 
@@ -149,7 +146,7 @@ func (c *Change) NeedsForce(force string) error {
 	switch {
 	case c.InUse == "":
 		return nil
-	case c.transfers != "":
+	case c.transfers != nil:
 		return fmt.Errorf("%s %s has another user in the file, and has %s; nothing was changed: %s to hand it over, "+
 			"or list it for both users", c.Kind, c.Name, c.InUse, force)
 	case c.Action == Update:
@@ -197,58 +194,5 @@ func compare[T any](kind string, have, want map[string]T) (put, removed []Change
 	return put, removed
 }
 
-// Apply makes the change. A new user or bridge has no password. It is not an error if the change has been made in
-// the meantime, for example by a second run with the same file.
-func (c *Change) Apply(ctx context.Context, api adminapi.Client) error {
-	if c.Kind == kindSubscription {
-		return c.applySubscription(ctx, api)
-	}
-	list, ok := map[string]string{
-		"policy": "policies", "role": "roles", "user": "users", "route": "routes", "bridge": "bridges",
-		kindSchedule: "schedules",
-	}[c.Kind]
-	path := adminapi.Path(list, c.Name)
-	if !ok {
-		path = adminapi.Path("queues", c.Name) + "?kind=" + c.Kind
-	}
-	if c.Action == Remove {
-		return c.remove(ctx, api, path)
-	}
-	if c.routes != nil {
-		return api.Call(ctx, http.MethodPut, path+"&routes=true", adminapi.FirstRoutes{Routes: c.routes}, nil)
-	}
-	if c.Replaces != "" {
-		err := api.Call(ctx, http.MethodPut, path+"?replaces="+url.QueryEscape(c.Replaces), c.To, nil)
-		if adminapi.StatusOf(err) != http.StatusNotImplemented { // below feature level 6, a rename takes two steps
-			return err
-		}
-	}
-	if c.Kind != "user" {
-		return api.Call(ctx, http.MethodPut, path, c.To, nil)
-	}
-	if c.Action == Add {
-		err := api.OnlyNew().Call(ctx, http.MethodPut, path, map[string]any{"password": nil}, nil)
-		if err = unless(http.StatusPreconditionFailed, err); err != nil {
-			return err
-		}
-	}
-	return api.Call(ctx, http.MethodPut, path+"/access", c.To, nil)
-}
-
-func (c *Change) remove(ctx context.Context, api adminapi.Client, path string) error {
-	if !c.AnyMessages && slices.Contains([]string{adminapi.KindQueue, adminapi.KindTopic, kindSubscription}, c.Kind) {
-		path = adminapi.RemovingAtMost(path, c.Messages)
-	}
-	return unless(http.StatusNotFound, api.Call(ctx, http.MethodDelete, path, nil, nil))
-}
-
-// unless returns err, or nil if it is an answer with the given status.
-func unless(status int, err error) error {
-	if adminapi.StatusOf(err) == status {
-		return nil
-	}
-	return err
-}
-
 // Transfers reports whether the change hands a subscription to another user, which removes nothing.
-func (c *Change) Transfers() bool { return c.transfers != "" }
+func (c *Change) Transfers() bool { return c.transfers != nil }

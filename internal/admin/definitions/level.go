@@ -41,8 +41,7 @@ func Check(ctx context.Context, api adminapi.Source, changes []Change) error {
 }
 
 func clusterLevel(ctx context.Context, api adminapi.Source) (uint32, error) {
-	var cluster adminapi.Cluster
-	err := api.Call(ctx, http.MethodGet, adminapi.Path("cluster"), nil, &cluster)
+	cluster, err := adminapi.GetCluster().Do(ctx, api)
 	return cluster.Level, err
 }
 

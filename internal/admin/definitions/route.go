@@ -12,7 +12,7 @@ import (
 )
 
 func (f *File) exportRoutes(ctx context.Context, api adminapi.Client) error {
-	routes, _, err := adminapi.List[adminapi.Route](ctx, api, adminapi.Path("routes"), "routes", nil)
+	routes, err := adminapi.ListRoutes().All(ctx, api)
 	f.Routes = map[string]adminapi.RouteSpec{}
 	for _, r := range routes {
 		f.Routes[r.Name] = r.RouteSpec

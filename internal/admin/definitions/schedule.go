@@ -15,7 +15,7 @@ import (
 const kindSchedule = "schedule"
 
 func (f *File) exportSchedules(ctx context.Context, api adminapi.Client) error {
-	schedules, _, err := adminapi.List[adminapi.Schedule](ctx, api, adminapi.Path("schedules"), "schedules", nil)
+	schedules, err := adminapi.ListSchedules().All(ctx, api)
 	f.Schedules = map[string]adminapi.ScheduleSpec{}
 	for _, s := range schedules {
 		f.Schedules[s.Name] = s.ScheduleSpec

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -67,7 +66,7 @@ func subscriptionOf(s *adminapi.Subscription) Subscription {
 
 // exportSubscriptions needs the topics and users of f.
 func (f *File) exportSubscriptions(ctx context.Context, api adminapi.Client) error {
-	all, _, err := adminapi.List[adminapi.Subscription](ctx, api, adminapi.Path("subscriptions"), "subscriptions", nil)
+	all, err := adminapi.ListSubscriptions().All(ctx, api)
 	f.durable = map[subscriptionKey]adminapi.Subscription{}
 	for _, s := range all {
 		if !s.Durable {
@@ -190,7 +189,7 @@ func transfer(old *adminapi.Subscription, user string) Change {
 	was, to := subscriptionOf(old), subscriptionOf(old)
 	to.User = user
 	c := Change{Action: Update, Kind: kindSubscription, Name: was.fullName(), Was: was, To: to}
-	c.transfers = adminapi.Path("queues", old.Topic, "subscriptions", old.ID, "owner")
+	c.transfers = new(*old)
 	c.InUse = fmt.Sprintf("%s, passing from user %s to %s", input.Counted(old.Depth, "message"), old.User, user)
 	if old.Consumers > 0 {
 		c.loss = fmt.Sprintf("subscription %s would pass to user %s, and has consumers: stop them first, or list it "+
@@ -279,32 +278,12 @@ func pruneSubscriptions(have, want *File, removedTopics map[string]bool) (change
 
 // noteDeletion makes c delete a subscription. Even an empty one counts as in use, because it collects later messages.
 func (c *Change) noteDeletion(old *adminapi.Subscription) {
-	c.deletes = adminapi.Path("queues", old.Topic, "subscriptions", old.ID)
+	c.deletes = new(*old)
 	c.InUse = input.Counted(old.Depth, "message") + ", " + input.Counted(old.Consumers, "consumer")
 	c.Messages = old.Depth
 	if old.Consumers > 0 {
 		c.loss = fmt.Sprintf("subscription %s would be deleted, and has consumers: stop them first", c.Name)
 	}
-}
-
-// applySubscription deletes a subscription only if it is in the way, since a create can also make it permanent.
-func (c *Change) applySubscription(ctx context.Context, api adminapi.Client) error {
-	s, isWanted := c.To.(Subscription)
-	if !isWanted {
-		return c.remove(ctx, api, c.deletes)
-	}
-	if c.transfers != "" {
-		return api.Call(ctx, http.MethodPut, c.transfers, adminapi.SubscriptionOwner{User: s.User}, nil)
-	}
-	path := adminapi.Path("queues", s.Topic, "subscriptions")
-	err := api.Call(ctx, http.MethodPost, path, s.NewSubscription, nil)
-	if c.deletes == "" || adminapi.StatusOf(err) != http.StatusConflict {
-		return err
-	}
-	if err := c.remove(ctx, api, c.deletes); err != nil {
-		return err
-	}
-	return api.Call(ctx, http.MethodPost, path, s.NewSubscription, nil)
 }
 
 // unreadSubscriptions returns a sentence for each new subscription that its user may not read once the changes are

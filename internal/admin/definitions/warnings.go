@@ -19,7 +19,7 @@ func Warnings(ctx context.Context, api adminapi.Client, have *File, changes []Ch
 	if len(users) == 0 {
 		return warnings, nil
 	}
-	owned, err := diagnose.ReadBelongings(ctx, api)
+	owned, err := diagnose.ReadBelongings(ctx, api, "")
 	if err != nil {
 		return nil, err
 	}

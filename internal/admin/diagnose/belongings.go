@@ -21,19 +21,22 @@ type Belongings struct {
 	Certificates bool
 }
 
-// ReadBelongings returns those that the caller may view. The conditions in where, such as user=shop, narrow the
-// subscriptions and transactions. With an error of from, it still returns what it could read.
-func ReadBelongings(ctx context.Context, from adminapi.Source, where ...string) (Belongings, error) {
-	subscriptions, err1 := list[adminapi.Subscription](ctx, from, "subscriptions", where...)
-	transactions, err2 := list[adminapi.Transaction](ctx, from, "transactions", where...)
-	routes, err3 := list[adminapi.Route](ctx, from, "routes")
-	settings, _, err4 := adminapi.List[adminapi.Setting](ctx, from, adminapi.Path("node", "config"), "settings", nil)
+// ReadBelongings returns those that the caller may view. A user other than "" narrows the subscriptions and
+// transactions. With an error of from, it still returns what it could read.
+func ReadBelongings(ctx context.Context, from adminapi.Source, user string) (Belongings, error) {
+	subscriptions, err1 := adminapi.ListSubscriptions().
+		With(adminapi.Is(&adminapi.FieldsOf[adminapi.Subscription]().User, user).If(user != "")).All(ctx, from)
+	transactions, err2 := adminapi.ListPreparedTransactions().
+		With(adminapi.Is(&adminapi.FieldsOf[adminapi.Transaction]().User, user).If(user != "")).All(ctx, from)
+	routes, err3 := adminapi.ListRoutes().All(ctx, from)
+	settings, err4 := adminapi.ListSettings().All(ctx, from)
 	b := Belongings{Subscriptions: subscriptions, Transactions: transactions, Routes: map[string]adminapi.RouteSpec{}}
 	for _, r := range routes {
 		b.Routes[r.Name] = r.RouteSpec
 	}
 	b.Schedules = map[string]adminapi.ScheduleSpec{}
-	schedules, err5 := list[adminapi.Schedule](ctx, from, "schedules", "owner!=")
+	schedules, err5 := adminapi.ListSchedules().
+		With(adminapi.IsNot(&adminapi.FieldsOf[adminapi.Schedule]().Owner, "")).All(ctx, from)
 	for _, s := range schedules {
 		b.Schedules[s.Name] = s.ScheduleSpec
 	}

@@ -55,17 +55,17 @@ func finding(critical bool, measured values, format string, args ...any) adminap
 
 // checkReady, like checkNode, counts a node that does not answer as critical rather than unknown.
 func checkReady(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adminapi.Finding, error) {
-	if err := from.Call(ctx, http.MethodGet, "/readyz", nil, nil); err != nil {
+	if err := adminapi.CheckReady().Run(ctx, from); err != nil {
 		return finding(true, values{}, "%v", err), nil
 	}
 	return finding(false, values{}, "the node is ready"), nil
 }
 
 func checkNode(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adminapi.Finding, error) {
-	if err := from.Call(ctx, http.MethodGet, "/livez", nil, nil); err != nil {
+	if err := adminapi.CheckLive().Run(ctx, from); err != nil {
 		return finding(true, values{}, "%v", err), nil
 	}
-	st, err := get[adminapi.Status](ctx, from, adminapi.Path("status"))
+	st, err := adminapi.GetStatus().Do(ctx, from)
 	f := finding(len(st.Alarms) > 0 || st.Recovering != "", values{"alarms": float64(len(st.Alarms))},
 		"node %d, %s, %s: %s", st.Node, st.Role, st.Version,
 		cmp.Or(st.Recovering, strings.Join(st.Alarms, "; "), "no alarm"))
@@ -79,7 +79,7 @@ func checkNode(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adm
 }
 
 func checkCert(ctx context.Context, from adminapi.Source, check adminapi.Check) (adminapi.Finding, error) {
-	st, err := get[adminapi.Status](ctx, from, adminapi.Path("status"))
+	st, err := adminapi.GetStatus().Do(ctx, from)
 	if err != nil || len(st.Certificates) == 0 {
 		return finding(false, values{}, "the node has no certificate"), err
 	}
@@ -90,14 +90,14 @@ func checkCert(ctx context.Context, from adminapi.Source, check adminapi.Check) 
 }
 
 func checkDisk(ctx context.Context, from adminapi.Source, check adminapi.Check) (adminapi.Finding, error) {
-	st, err := get[adminapi.Status](ctx, from, adminapi.Path("status"))
+	st, err := adminapi.GetStatus().Do(ctx, from)
 	free, total := st.Capacity.DiskFree, st.Capacity.DiskTotal
 	return finding(st.Capacity.Disk != "ok" || free*100 < total*check.MinFree, values{"free_bytes": float64(free)},
 		"%d of %d MiB are free", free>>20, total>>20), err
 }
 
 func checkCluster(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adminapi.Finding, error) {
-	cluster, err := get[adminapi.Cluster](ctx, from, adminapi.Path("cluster"))
+	cluster, err := adminapi.GetCluster().Do(ctx, from)
 	if err != nil {
 		return adminapi.Finding{}, withMissingPeers(ctx, from, err)
 	}
@@ -152,29 +152,25 @@ func confirmUp(
 	if !command.MembersReportResources.In(cluster.Level) || cluster.Forming != "" {
 		return nil, "", nil // some members may be unable to answer
 	}
-	path := adminapi.Path("cluster", adminapi.ResourcesList)
-	if !standbys {
-		path += "?standbys=false"
-	}
-	all, err := get[struct{ Resources []adminapi.Resources }](ctx, from, path)
+	all, err := adminapi.ListClusterResources().With(adminapi.WithoutStandbys.If(!standbys)).All(ctx, from)
 	for i := range cluster.Members {
 		m := &cluster.Members[i]
 		caughtUp := func(r adminapi.Resources) bool { return r.Node == m.Node && !r.Behind }
 		switch {
 		case !m.Up || (m.Role == adminapi.RoleStandby) != standbys:
-		case !slices.ContainsFunc(all.Resources, caughtUp):
+		case !slices.ContainsFunc(all, caughtUp):
 			m.Up = false
 			note += fmt.Sprintf("; node %d is still catching up, or does not answer", m.Node)
-		case adminapi.IsDrained(all.Resources, m.Node):
+		case adminapi.IsDrained(all, m.Node):
 			note += "; " + cmp.Or(m.Name, fmt.Sprint("node ", m.Node)) + " is drained"
 		}
 	}
-	return all.Resources, note, err
+	return all, note, err
 }
 
 // checkStandby is also critical if there is no standby.
 func checkStandby(ctx context.Context, from adminapi.Source, _ adminapi.Check) (adminapi.Finding, error) {
-	cluster, err := get[adminapi.Cluster](ctx, from, adminapi.Path("cluster"))
+	cluster, err := adminapi.GetCluster().Do(ctx, from)
 	if err != nil {
 		return adminapi.Finding{}, err
 	}
@@ -215,7 +211,7 @@ func checkStandby(ctx context.Context, from adminapi.Source, _ adminapi.Check) (
 }
 
 func checkQueue(ctx context.Context, from adminapi.Source, check adminapi.Check) (adminapi.Finding, error) {
-	q, err := get[adminapi.Queue](ctx, from, adminapi.Path("queues", check.Queue))
+	q, err := adminapi.GetQueue(check.Queue).Do(ctx, from)
 	age := time.Duration(q.Waiting) * time.Second
 	tooDeep := check.MaxDepth != nil && q.Depth > *check.MaxDepth
 	tooOld := check.MaxAge > 0 && age > check.MaxAge

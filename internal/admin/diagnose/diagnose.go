@@ -6,24 +6,5 @@
 // report a node that is down.
 package diagnose
 
-import (
-	"context"
-	"net/http"
-	"net/url"
-
-	"github.com/oncemq/oncemq/internal/admin/adminapi"
-)
-
 // Service implements [admin.Diagnoses] and [admin.Codec]. It has no state.
 type Service struct{}
-
-func get[T any](ctx context.Context, from adminapi.Source, path string) (answer T, err error) {
-	err = from.Call(ctx, http.MethodGet, path, nil, &answer)
-	return answer, err
-}
-
-// list returns all items of the API's list name that meet the conditions.
-func list[T any](ctx context.Context, from adminapi.Source, name string, where ...string) ([]T, error) {
-	all, _, err := adminapi.List[T](ctx, from, adminapi.Path(name), name, url.Values{"where": where})
-	return all, err
-}

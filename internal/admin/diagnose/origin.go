@@ -19,11 +19,11 @@ type Origin struct{ Address, Subscription string }
 
 // ReadOrigins lists the possible origins of the messages in a dead-letter queue.
 func ReadOrigins(ctx context.Context, from adminapi.Source, deadLetterQueue string) (*Origins, error) {
-	queues, err := list[adminapi.Queue](ctx, from, "queues")
+	queues, err := adminapi.ListQueues().All(ctx, from)
 	if err != nil {
 		return nil, err
 	}
-	subscriptions, err := list[adminapi.Subscription](ctx, from, "subscriptions")
+	subscriptions, err := adminapi.ListSubscriptions().All(ctx, from)
 	if err != nil {
 		return nil, err
 	}

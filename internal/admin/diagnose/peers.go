@@ -61,7 +61,7 @@ func withMissingPeers(ctx context.Context, from adminapi.Source, err error) erro
 	if adminapi.StatusOf(err) != http.StatusServiceUnavailable {
 		return err
 	}
-	st, _ := get[adminapi.Status](ctx, from, adminapi.Path("status")) // err says enough without it
+	st, _ := adminapi.GetStatus().Do(ctx, from) // err says enough without it
 	if missing := st.Missing(); missing != "" {
 		return fmt.Errorf("%w; %s", err, missing)
 	}

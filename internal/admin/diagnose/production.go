@@ -79,16 +79,15 @@ func ProductionParts() (names []string) {
 
 // Check asks every member, including standbys. A part that lacks a member's answer is never OK.
 func (p Production) Check(ctx context.Context, from adminapi.Source) adminapi.Finding {
-	cluster, err := get[adminapi.Cluster](ctx, from, adminapi.Path("cluster"))
+	cluster, err := adminapi.GetCluster().Do(ctx, from)
 	if err != nil {
 		return Failed("production", withMissingPeers(ctx, from, err))
 	}
-	type page struct{ Resources []adminapi.Resources }
-	answers, err := get[page](ctx, from, adminapi.Path("cluster", adminapi.ResourcesList)+"?inspect=true")
+	answers, err := adminapi.ListClusterResources().With(adminapi.Inspect).All(ctx, from)
 	if err != nil {
 		return Failed("production", err)
 	}
-	f := p.survey(cluster, answers.Resources).judge()
+	f := p.survey(cluster, answers).judge()
 	f.Advice = productionAdvice(ctx, from, &cluster)
 	return f
 }

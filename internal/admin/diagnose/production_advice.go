@@ -3,7 +3,6 @@ package diagnose
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -21,7 +20,7 @@ func productionAdvice(ctx context.Context, from adminapi.Source, cluster *admina
 	if err != nil {
 		advice = append(advice, "the queues' policies were not read: "+err.Error())
 	}
-	users, _, err := adminapi.List[adminapi.User](ctx, from, adminapi.Path("users"), "users", nil)
+	users, err := adminapi.ListUsers().All(ctx, from)
 	if err != nil {
 		advice = append(advice, "the users were not read: "+err.Error())
 	}
@@ -45,16 +44,16 @@ func productionAdvice(ctx context.Context, from adminapi.Source, cluster *admina
 // queueAdvice examines the busiest queues that the caller may view. It leaves out those for dead letters, where a limit
 // could drop some.
 func queueAdvice(ctx context.Context, from adminapi.Source) (advice []string, _ error) {
-	queues, total, err := adminapi.List[adminapi.Queue](ctx, from, adminapi.Path("queues"), "queues", url.Values{
-		"where": {"temporary=false", "kind=" + adminapi.KindQueue}, "sort": {"-stored"}, "limit": {fmt.Sprint(maxExamined)},
-	})
+	f := adminapi.FieldsOf[adminapi.Queue]()
+	busiest, err := adminapi.ListQueues().With(adminapi.Is(&f.Temporary, false), adminapi.Is(&f.Kind, adminapi.KindQueue),
+		adminapi.SortedBy("-"+adminapi.Key(&f.Stored)), adminapi.Limit(maxExamined)).Do(ctx, from)
 	if err != nil {
 		return nil, err
 	}
 	var unlimited, hasty []string
 	targets, level := map[any]bool{}, LevelOf(ctx, from)
-	for _, q := range queues {
-		origins, _, err := adminapi.List[adminapi.Origin](ctx, from, adminapi.Path("addresses", q.Name, "policy"), "settings", nil)
+	for _, q := range busiest.Items {
+		origins, err := adminapi.GetAddressPolicy(q.Name).All(ctx, from)
 		if err != nil {
 			return nil, err
 		}
@@ -79,8 +78,8 @@ func queueAdvice(ctx context.Context, from adminapi.Source) (advice []string, _ 
 		advice = append(advice, "a failing message in "+someOf(hasty)+" is retried without a pause: "+
 			cure+attention.AfterUpgrade(level, command.DefaultBackOff))
 	}
-	if total > len(queues) {
-		advice = append(advice, fmt.Sprintf("only the policies of the %d busiest queues were read", len(queues)))
+	if busiest.Total > len(busiest.Items) {
+		advice = append(advice, fmt.Sprintf("only the policies of the %d busiest queues were read", len(busiest.Items)))
 	}
 	return advice, nil
 }

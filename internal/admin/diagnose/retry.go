@@ -16,7 +16,7 @@ import (
 
 // LevelOf returns the cluster's feature level, or 0 if the caller may not view it.
 func LevelOf(ctx context.Context, from adminapi.Source) uint32 {
-	cluster, _ := get[adminapi.Cluster](ctx, from, adminapi.Path("cluster"))
+	cluster, _ := adminapi.GetCluster().Do(ctx, from)
 	return cluster.Level
 }
 
@@ -127,7 +127,7 @@ func retryAdvice(ctx context.Context, from adminapi.Source, groups []adminapi.De
 			continue
 		}
 		seen[address] = true
-		origins, _, err := adminapi.List[adminapi.Origin](ctx, from, adminapi.Path("addresses", address, "policy"), "settings", nil)
+		origins, err := adminapi.GetAddressPolicy(address).All(ctx, from)
 		if err != nil {
 			continue // the caller may lack the permission
 		}

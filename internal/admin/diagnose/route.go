@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -29,7 +28,7 @@ func routeReasons(ctx context.Context, from adminapi.Source, name string) (reaso
 		}
 	}
 	for _, target := range routedFrom(routes, name) {
-		q, err := get[adminapi.Queue](ctx, from, adminapi.Path("queues", target))
+		q, err := adminapi.GetQueue(target).Do(ctx, from)
 		passesOn := slices.ContainsFunc(routes, func(r adminapi.Route) bool { return r.From == target })
 		switch {
 		case adminapi.StatusOf(err) == http.StatusForbidden:
@@ -47,17 +46,14 @@ func routeReasons(ctx context.Context, from adminapi.Source, name string) (reaso
 
 // routesAround returns the routes to an address, and those from all addresses that it leads to, sorted by name.
 func routesAround(ctx context.Context, from adminapi.Source, name string) ([]adminapi.Route, error) {
-	list := func(where string) ([]adminapi.Route, error) {
-		routes, _, err := adminapi.List[adminapi.Route](ctx, from, adminapi.Path("routes"), "routes", url.Values{"where": {where}})
-		return routes, err
-	}
-	all, err := list("to=" + name)
+	f := adminapi.FieldsOf[adminapi.Route]()
+	all, err := adminapi.ListRoutes().With(adminapi.Is(&f.To, name)).All(ctx, from)
 	if err != nil {
 		return nil, err
 	}
 	sources := []string{name}
 	for i := 0; i < len(sources); i++ {
-		routes, err := list("from=" + sources[i])
+		routes, err := adminapi.ListRoutes().With(adminapi.Is(&f.From, sources[i])).All(ctx, from)
 		if err != nil {
 			return nil, err
 		}
@@ -75,7 +71,8 @@ func routesAround(ctx context.Context, from adminapi.Source, name string) ([]adm
 // suspensionNote names the suspended routes for the check of the cluster. That check tells whether a node may be
 // stopped, so neither they nor a failure to list them change its status.
 func suspensionNote(ctx context.Context, from adminapi.Source) string {
-	routes, err := list[adminapi.Route](ctx, from, "routes", "state="+adminapi.RouteSuspended)
+	f := adminapi.FieldsOf[adminapi.Route]()
+	routes, err := adminapi.ListRoutes().With(adminapi.Is(&f.State, adminapi.RouteSuspended)).All(ctx, from)
 	if err != nil || len(routes) == 0 {
 		return ""
 	}

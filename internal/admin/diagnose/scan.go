@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -116,8 +115,9 @@ func (Service) Trace(ctx context.Context, from adminapi.Source, id, in string, s
 	if err != nil {
 		return result, err
 	}
-	query := url.Values{"where": {"depth>0", "name~" + in}, "sort": {"name"}}
-	queues, _, err := adminapi.List[adminapi.Queue](ctx, from, adminapi.Path("queues"), "queues", query)
+	f := adminapi.FieldsOf[adminapi.Queue]()
+	queues, err := adminapi.QueuesWithMessages().
+		With(adminapi.Matches(&f.Name, in), adminapi.SortedBy(adminapi.Key(&f.Name))).All(ctx, from)
 	if err != nil {
 		return result, err
 	}

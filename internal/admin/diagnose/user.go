@@ -17,7 +17,7 @@ const maxNamed = 5
 
 // UserRemoval implements [admin.Diagnoses].
 func (Service) UserRemoval(ctx context.Context, from adminapi.Source, user string) (adminapi.UserRemoval, error) {
-	users, err := list[adminapi.User](ctx, from, "users")
+	users, err := adminapi.ListUsers().All(ctx, from)
 	if err != nil {
 		return adminapi.UserRemoval{}, err
 	}
@@ -26,8 +26,8 @@ func (Service) UserRemoval(ctx context.Context, from adminapi.Source, user strin
 		return adminapi.UserRemoval{},
 			&adminapi.StatusError{Code: http.StatusNotFound, Text: fmt.Sprintf("there is no user %.300q", user)}
 	}
-	roles, err1 := list[adminapi.Role](ctx, from, "roles")
-	owned, err2 := ReadBelongings(ctx, from, "user="+user)
+	roles, err1 := adminapi.ListRoles().All(ctx, from)
+	owned, err2 := ReadBelongings(ctx, from, user)
 	r := owned.LeftBy(user)
 	if last, others := lastAdministrator(&users[at], users, roles); last {
 		r.LastAdministrator = true

@@ -3,20 +3,19 @@ package diagnose
 import (
 	"context"
 	"net/http"
-	"net/url"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // Why implements [admin.Diagnoses].
 func (Service) Why(ctx context.Context, from adminapi.Source, kind, name string) (e adminapi.Explanation, err error) {
-	q, err := get[adminapi.Queue](ctx, from, adminapi.Path("queues", name)+"?kind="+url.QueryEscape(kind))
+	q, err := adminapi.GetQueue(name).With(adminapi.OfKind(kind)).Do(ctx, from)
 	if adminapi.StatusOf(err) == http.StatusNotFound {
 		return whyMissing(ctx, from, name, err)
 	} else if err != nil {
 		return e, err
 	}
-	problems, err := get[adminapi.ProblemReasons](ctx, from, adminapi.Path("queues", name, "problems"))
+	problems, err := adminapi.ListProblems(name).Do(ctx, from)
 	if err != nil {
 		return e, err
 	}
@@ -25,13 +24,13 @@ func (Service) Why(ctx context.Context, from adminapi.Source, kind, name string)
 	if err != nil {
 		return e, err
 	}
-	retries, err := get[adminapi.WaitingRetries](ctx, from, adminapi.Path("queues", q.Name, "retries"))
+	retries, err := adminapi.ListRetries(q.Name).Do(ctx, from)
 	if err != nil {
 		return e, err
 	}
 	e.Retrying, e.OnHold, e.Retries = retries.Total, retries.OnHold, retries.Retries
 	if retries.OnHold > 0 && retries.Next != "" { // those that need an operator must not be hidden by the others
-		held, err := get[adminapi.WaitingRetries](ctx, from, adminapi.Path("queues", q.Name, "retries")+"?on-hold=true")
+		held, err := adminapi.ListRetries(q.Name).With(adminapi.OnlyOnHold).Do(ctx, from)
 		if err != nil {
 			return e, err
 		}
@@ -42,7 +41,7 @@ func (Service) Why(ctx context.Context, from adminapi.Source, kind, name string)
 	e.Reasons = append(problems.Reasons, steps...) // never nil, which JSON would show as null
 	e.Reasons = append(e.Reasons, routes...)
 	e.RouteNotes = notes
-	e.Settings, _, err = adminapi.List[adminapi.Origin](ctx, from, adminapi.Path("addresses", q.Name, "policy"), "settings", nil)
+	e.Settings, err = adminapi.GetAddressPolicy(q.Name).All(ctx, from)
 	if err != nil {
 		return e, err
 	}
@@ -53,7 +52,7 @@ func (Service) Why(ctx context.Context, from adminapi.Source, kind, name string)
 		e.Reasons = append(e.Reasons, DescribeSchedule(schedule, e.Settings))
 	}
 	// The status needs a permission that the caller may lack.
-	if st, err := get[adminapi.Status](ctx, from, adminapi.Path("status")); err == nil {
+	if st, err := adminapi.GetStatus().Do(ctx, from); err == nil {
 		e.Reasons = append(e.Reasons, st.Alarms...)
 	}
 	return e, nil
@@ -61,7 +60,7 @@ func (Service) Why(ctx context.Context, from adminapi.Source, kind, name string)
 
 // whyMissing explains an address that does not exist, if clients or outboxes wait for it. Otherwise it returns missing.
 func whyMissing(ctx context.Context, from adminapi.Source, name string, missing error) (adminapi.Explanation, error) {
-	problems, err := get[adminapi.ProblemReasons](ctx, from, adminapi.Path("queues", name, "problems"))
+	problems, err := adminapi.ListProblems(name).Do(ctx, from)
 	if err != nil || len(problems.Reasons) == 0 {
 		return adminapi.Explanation{}, missing
 	}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -57,8 +56,8 @@ func (Service) Diff(ctx context.Context, api adminapi.Client, want adminapi.Defi
 	if err != nil {
 		return plan, err
 	}
-	before, _, err := adminapi.List[adminapi.Policy](ctx, api, adminapi.Path("policies"), "policies", nil)
-	queues, _, err2 := adminapi.List[adminapi.Queue](ctx, api, adminapi.Path("queues"), "queues", url.Values{"where": {"depth>0"}})
+	before, err := adminapi.ListPolicies().All(ctx, api)
+	queues, err2 := adminapi.QueuesWithMessages().All(ctx, api)
 	histories, err3 := adminapi.HistoryQueues(ctx, api)
 	plan.Risk = adminapi.RiskOf(append(queues, histories...), before, definitions.Policies(slices.Clone(before), changes))
 	return plan, cmp.Or(err, err2, err3)

@@ -6,7 +6,6 @@ package tasks
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
@@ -49,7 +48,7 @@ func (Service) Retry(
 					Incarnation: slice.Incarnation, Positions: positions, To: to.Address,
 					Subscription: to.Subscription,
 				}
-				err = api.Call(ctx, http.MethodPost, adminapi.Path("queues", queue, "move"), move, &moved)
+				moved, err = adminapi.MoveMessages(queue, move).Do(ctx, api)
 			}
 			done.Messages += moved.Messages + moved.Displaced
 		}

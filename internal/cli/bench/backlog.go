@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
-	"net/url"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -205,11 +203,12 @@ func (b *backlog) depth(ctx context.Context) (int, error) {
 	return int(depth.Load()), err
 }
 
-// eachQueue sends one admin request for each queue, to the queue's path followed by suffix.
-func (b *backlog) eachQueue(ctx context.Context, method, suffix string) error {
-	return b.eachName(func(name string) error {
-		return adminapi.Call(ctx, b.node.Admin, method, "/api/v1/queues/"+url.PathEscape(name)+suffix, nil, nil)
-	})
+// queueChange returns an admin request about one queue.
+type queueChange func(name string) adminapi.Request[adminapi.Done]
+
+// eachQueue sends one admin request for each queue.
+func (b *backlog) eachQueue(ctx context.Context, change queueChange) error {
+	return b.eachName(func(name string) error { return change(name).Run(ctx, adminapi.Client{Addr: b.node.Admin}) })
 }
 
 // eachName calls fn for each queue's name, 32 at a time.
@@ -234,12 +233,12 @@ func (b *backlog) eachName(fn func(name string) error) error {
 	return errors.Join(errs...)
 }
 
-func (b *backlog) create(ctx context.Context) error { return b.eachQueue(ctx, http.MethodPut, "") }
+func (b *backlog) create(ctx context.Context) error { return b.eachQueue(ctx, adminapi.CreateQueue) }
 
 // remove purges or deletes all queues, and waits until the node's background jobs have finished.
-func (b *backlog) remove(ctx context.Context, method, suffix string) error {
+func (b *backlog) remove(ctx context.Context, change queueChange) error {
 	begin := time.Now()
-	if err := b.eachQueue(ctx, method, suffix); err != nil {
+	if err := b.eachQueue(ctx, change); err != nil {
 		return err
 	}
 	b.logf("  asked for after %v", time.Since(begin).Round(time.Millisecond))

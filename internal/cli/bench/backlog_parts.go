@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 func (b *backlog) wants(parts ...string) bool {
@@ -58,7 +58,7 @@ func (b *backlog) firstBacklog(ctx context.Context) error {
 	add("rates", func() error { return b.rates(ctx) })
 	add("selector", func() error { return b.phase(ctx, "selector", func() error { return b.search(ctx) }) })
 	steps = append(steps, func() error {
-		return b.phase(ctx, "purge", func() error { return b.remove(ctx, http.MethodPost, "/purge") })
+		return b.phase(ctx, "purge", func() error { return b.remove(ctx, adminapi.PurgeQueue) })
 	})
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -92,7 +92,7 @@ func (b *backlog) deletion(ctx context.Context) error {
 	if err := b.createAndGrow(ctx, "growth again"); err != nil {
 		return err
 	}
-	return b.phase(ctx, "deletion", func() error { return b.remove(ctx, http.MethodDelete, "") })
+	return b.phase(ctx, "deletion", func() error { return b.remove(ctx, adminapi.DeleteQueue) })
 }
 
 // expiry builds a backlog whose messages all expire at the same moment, and measures their expiry.

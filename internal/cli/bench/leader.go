@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
@@ -16,8 +17,7 @@ func findLeader(ctx context.Context, admins []string) (string, error) {
 	var errs []error
 	for _, addr := range admins {
 		call, cancel := context.WithTimeout(ctx, 2*time.Second)
-		var st adminapi.Status
-		err := adminapi.Call(call, addr, http.MethodGet, "/api/v1/status", nil, &st)
+		st, err := adminapi.GetStatus().Do(call, adminapi.Client{Addr: addr})
 		cancel()
 		switch {
 		case err != nil:
@@ -31,6 +31,12 @@ func findLeader(ctx context.Context, admins []string) (string, error) {
 		ErrConfig, admins, errors.Join(errs...))
 }
 
+// callOwnRoute calls one of the routes that this package adds to a --dev node. They are no part of the admin API.
+func callOwnRoute(ctx context.Context, addr, pattern string, query url.Values, answer any) error {
+	method, path, _ := strings.Cut(pattern, " ")
+	return adminapi.Call(ctx, addr, method, path+"?"+query.Encode(), nil, answer)
+}
+
 // postRaw asks the leader to run the raw benchmark.
 func postRaw(ctx context.Context, leader string, c Config) (res Result, err error) {
 	query := url.Values{
@@ -38,7 +44,7 @@ func postRaw(ctx context.Context, leader string, c Config) (res Result, err erro
 		"size":     {fmt.Sprint(c.Size)},
 		"duration": {c.Duration.String()},
 	}
-	err = adminapi.Call(ctx, leader, http.MethodPost, "/api/v1/bench/raw?"+query.Encode(), nil, &res)
+	err = callOwnRoute(ctx, leader, RawPattern, query, &res)
 	if err != nil {
 		err = fmt.Errorf("raw at the leader's admin port %s: %w (it needs --dev)", leader, err)
 	}
@@ -50,7 +56,7 @@ func deleteQueues(ctx context.Context, admins []string, queues ...string) error 
 	var err error
 	for _, queue := range queues {
 		for _, addr := range admins {
-			err = adminapi.Call(ctx, addr, http.MethodDelete, "/api/v1/queues/"+url.PathEscape(queue), nil, nil)
+			err = adminapi.DeleteQueue(queue).Run(ctx, adminapi.Client{Addr: addr})
 			if err == nil || adminapi.StatusOf(err) == http.StatusNotFound {
 				err = nil
 				break

@@ -5,13 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"runtime"
 	"runtime/metrics"
 	"strconv"
 	"strings"
-
-	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 
 // UsagePattern is the route of UsageHandler on the admin port of a --dev node.
@@ -123,11 +122,11 @@ func number(text string) int64 {
 
 // usage asks a node for its Usage. If gc is set, the node collects garbage first.
 func usage(ctx context.Context, addr string, gc bool) (u Usage, err error) {
-	query := ""
+	query := url.Values{}
 	if gc {
-		query = "?gc=1"
+		query.Set("gc", "1")
 	}
-	if err = adminapi.Call(ctx, addr, http.MethodGet, "/api/v1/bench/usage"+query, nil, &u); err != nil {
+	if err = callOwnRoute(ctx, addr, UsagePattern, query, &u); err != nil {
 		return u, fmt.Errorf("reading the resource usage of the node at %s: %w", addr, err)
 	}
 	return u, nil

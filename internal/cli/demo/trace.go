@@ -25,7 +25,7 @@ func (d *Demo) anyNode() adminapi.Client {
 func (d *Demo) keepHistory(ctx context.Context) error {
 	settings := adminapi.Settings{"history": (10 * time.Minute).Milliseconds(), "history-bytes": 32 << 20}
 	return untilAvailable(ctx, func() error {
-		return d.anyNode().Call(ctx, http.MethodPut, adminapi.Path("policies", "#"), settings, nil)
+		return adminapi.PutPolicy("#", settings).Run(ctx, d.anyNode())
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"runtime"
@@ -215,7 +214,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	n.mu.Unlock()
 	var last error
 	for {
-		if last = n.call(ctx, http.MethodGet, "/readyz", nil); last == nil {
+		if _, last = ask(ctx, n, adminapi.CheckReady()); last == nil {
 			return nil
 		}
 		select {
@@ -237,15 +236,14 @@ func lastLine(path string) string {
 	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
-// Status returns the node's /api/v1/status.
-func (n *Node) Status(ctx context.Context) (st adminapi.Status, err error) {
-	err = n.call(ctx, http.MethodGet, "/api/v1/status", &st)
-	return st, err
+// Status returns the node's status.
+func (n *Node) Status(ctx context.Context) (adminapi.Status, error) {
+	return ask(ctx, n, adminapi.GetStatus())
 }
 
 // Queue returns a queue's counters. exists is false if there is no such queue.
 func (n *Node) Queue(ctx context.Context, name string) (q adminapi.Queue, exists bool, err error) {
-	err = n.call(ctx, http.MethodGet, "/api/v1/queues/"+url.PathEscape(name), &q)
+	q, err = ask(ctx, n, adminapi.GetQueue(name))
 	if adminapi.StatusOf(err) == http.StatusNotFound {
 		return q, false, nil
 	}
@@ -255,10 +253,10 @@ func (n *Node) Queue(ctx context.Context, name string) (q adminapi.Queue, exists
 // callTimeout limits each admin request, because a paused node never answers.
 const callTimeout = 2 * time.Second
 
-func (n *Node) call(ctx context.Context, method, path string, answer any) error {
+func ask[T any](ctx context.Context, n *Node, r adminapi.Request[T]) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	return adminapi.Call(ctx, n.Admin, method, path, nil, answer)
+	return r.Do(ctx, adminapi.Client{Addr: n.Admin})
 }
 
 // environment returns this process's environment without the settings that are meant for the user's own node.

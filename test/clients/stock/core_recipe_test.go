@@ -64,7 +64,7 @@ func nodeOfCoreClient(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	var all []adminapi.Connection
 	c.Await("the cluster has one connection", func() bool {
 		var err error
-		all, _, err = adminapi.List[adminapi.Connection](t.Context(), api, adminapi.Path("connections"), "connections", nil)
+		all, err = adminapi.ListConnections().All(t.Context(), api)
 		return err == nil && len(all) == 1
 	})
 	return c.Nodes[all[0].Node-1]

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -170,15 +169,18 @@ func TestETags(t *testing.T) {
 		first, second := json.RawMessage(bodies[0]), json.RawMessage(bodies[1])
 		check(n.api.OnlyNew().Call(ctx, "PUT", path, first, nil))
 		cached := n.api
-		cached.Header = http.Header{"If-None-Match": {must(n.api.Open(ctx, "HEAD", path, nil)).Header.Get("ETag")}}
+		tag := must(n.api.Open(ctx, "HEAD", path, nil)).Header.Get("ETag")
+		cached.Header = http.Header{"If-None-Match": {tag}}
+		editor := n.api
+		editor.Header = http.Header{"If-Match": {tag}}
 		got := []int{
 			adminapi.StatusOf(cached.Call(ctx, "GET", path, nil, nil)),
 			adminapi.StatusOf(n.api.OnlyNew().Call(ctx, "PUT", path, first, nil)),
-			adminapi.StatusOf(n.api.Edit(ctx, path, nil,
-				func() (any, error) { return first, n.api.Call(ctx, "PUT", path, second, nil) })),
+			adminapi.StatusOf(n.api.Call(ctx, "PUT", path, second, nil)),
+			adminapi.StatusOf(editor.Call(ctx, "PUT", path, first, nil)),
 			adminapi.StatusOf(cached.Call(ctx, "GET", path, nil, nil)),
 		}
-		if !slices.Equal(got, []int{304, 412, 412, 0}) {
+		if !slices.Equal(got, []int{304, 412, 0, 412, 0}) {
 			t.Errorf("%s: %v", path, got)
 		}
 	}
@@ -197,7 +199,8 @@ func TestManyQueues(t *testing.T) {
 		})
 	}
 	making.Wait()
-	all, total, err := adminapi.List[adminapi.Queue](ctx, n.api, "/api/v1/queues", "queues", url.Values{"sort": {"-name"}})
+	list, err := adminapi.ListQueues().With(adminapi.SortedBy("-name")).Do(ctx, n.api)
+	all, total := list.Items, list.Total
 	if err != nil || total != 10001 || len(all) != total || all[10000].Name != "orders.00000" {
 		t.Fatal(len(all), total, err)
 	}

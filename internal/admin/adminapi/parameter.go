@@ -1,0 +1,82 @@
+package adminapi
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Parameter is a query parameter. docs/openapi.json says which ones an operation takes. The zero value adds nothing.
+type Parameter struct{ name, value string }
+
+// If returns p if the condition holds, and otherwise the zero Parameter.
+func (p Parameter) If(condition bool) Parameter {
+	if !condition {
+		return Parameter{}
+	}
+	return p
+}
+
+// These parameters have no value to choose.
+var (
+	Consumed        = Parameter{"consumed", "true"}
+	Force           = Parameter{"force", "true"}
+	Inherit         = Parameter{"inherit", "true"}
+	Inspect         = Parameter{"inspect", "true"}
+	OnlyOnHold      = Parameter{"on-hold", "true"}
+	Removing        = Parameter{"removing", "true"}
+	Stale           = Parameter{"stale", "true"}
+	StoreInClear    = Parameter{"store-in-clear", "true"}
+	WithoutStandbys = Parameter{"standbys", "false"}
+)
+
+// MaxRemoved is the query parameter that limits how many messages a deletion or a purge may remove.
+const MaxRemoved = "max-removed"
+
+// RemovingAtMost makes a deletion or a purge fail with 412 if it would remove more messages.
+func RemovingAtMost(messages uint64) Parameter { return Parameter{MaxRemoved, fmt.Sprint(messages)} }
+
+// OfKind makes a request fail if its address exists and is not of this kind: KindQueue, KindTopic, or "" for either.
+func OfKind(kind string) Parameter { return Parameter{"kind", kind} }
+
+// OnAddress narrows a user's permissions to those on an address.
+func OnAddress(address string) Parameter { return Parameter{"address", address} }
+
+// LookingUp asks whether an address knows this duplicate ID.
+func LookingUp(id string) Parameter { return Parameter{"id", id} }
+
+// IdleFor narrows a removal of leftovers to those that have been unused for this long.
+func IdleFor(d time.Duration) Parameter { return Parameter{"idle", d.String()} }
+
+// Replacing removes another route in the same step.
+func Replacing(route string) Parameter { return Parameter{"replaces", route} }
+
+// Deciding names the prepared transaction to decide.
+func Deciding(x *Transaction) []Parameter { return []Parameter{{"user", x.User}, {"xid", x.XID}} }
+
+// Where narrows a list by a condition as people type it, such as depth>0.
+func Where(condition string) Parameter { return Parameter{"where", condition} }
+
+// Is narrows a list to the items whose field has the value. Here and below, a field is one of [FieldsOf].
+func Is[V comparable](field *V, value V) Parameter {
+	return Where(Key(field) + "=" + fmt.Sprint(value))
+}
+
+// IsNot narrows a list to the items whose field has another value.
+func IsNot(field *string, value string) Parameter { return Where(Key(field) + "!=" + value) }
+
+// IsPositive narrows a list to the items whose field is above 0.
+func IsPositive(field *uint64) Parameter { return Where(Key(field) + ">0") }
+
+// Matches narrows a list to the items whose field matches a regular expression.
+func Matches(field any, expression string) Parameter { return Where(Key(field) + "~" + expression) }
+
+// SortedBy sorts a list by the field with this JSON key. A leading - reverses the order.
+func SortedBy(key string) Parameter { return Parameter{"sort", key} }
+
+// Limit cuts a list off after n items, at most MaxPage.
+func Limit(n uint64) Parameter { return Parameter{"limit", strconv.FormatUint(n, 10)} }
+
+// Only leaves out all fields of a list's items except those with these JSON keys.
+func Only(keys ...string) Parameter { return Parameter{"fields", strings.Join(keys, ",")} }
