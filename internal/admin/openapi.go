@@ -17,6 +17,7 @@ var parameterDocs = map[string]string{
 	"max-removed":    "from feature level 11, the request fails with 412 if it would remove more messages than this",
 	"routes":         `true also puts the routes of a JSON body {"routes": {NAME: RouteSpec}}, in the same step`,
 	"id":             "a duplicate ID to look up",
+	"key":            "the end of the message's ID, random by default; a repeat with the same key is a duplicate",
 	"consumed":       "true makes the queue's history record removed messages as consumed",
 	"after":          "the next value from the previous response",
 	"selector":       "only messages that match this JMS selector",

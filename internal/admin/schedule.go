@@ -34,7 +34,7 @@ func scheduleOperations() []operation {
 			managesAny, changeSchedule(command.ScheduleResume), nil, adminapi.Done{}, ""),
 		op("runSchedule", "POST /api/v1/schedules/{schedule}/run",
 			"Send a schedule's message now, with an ID of its own; also needs send on its address",
-			managesAny, (*api).runSchedule, nil, adminapi.ScheduleRun{}, ""),
+			managesAny, (*api).runSchedule, nil, adminapi.ScheduleRun{}, "key"),
 	}
 }
 
@@ -163,7 +163,11 @@ func (a *api) runSchedule(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	id, message, err := schedule.Run(&s.Schedule, rand.Text(), a.now())
+	key := cmp.Or(r.URL.Query().Get("key"), rand.Text())
+	if !apivalue.IsName(key) {
+		return badRequest(errors.New("a run's key has 1 to 100 letters, digits, dots, hyphens and underscores"))
+	}
+	id, message, err := schedule.Run(&s.Schedule, key, a.now())
 	if err != nil {
 		return unavailable(err)
 	}

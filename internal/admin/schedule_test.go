@@ -60,3 +60,25 @@ func TestSchedulesStayWithinTheirUsersPermissions(t *testing.T) {
 		t.Errorf("the list is %s", list)
 	}
 }
+
+func TestRunsWithTheSameKeySendOneMessage(t *testing.T) {
+	b := newBroker(t, command.Level, command.Grant{Pattern: "q", Perms: command.AllPerms})
+	b.must(&command.QueueCreate{Name: "q"},
+		&command.SchedulePut{Schedule: command.Schedule{Name: "s", To: "q", Cron: "@daily", Owner: "team"}})
+	for _, c := range []struct {
+		key      string
+		status   int
+		messages uint64
+	}{
+		{"a", http.StatusOK, 1},
+		{"a", http.StatusOK, 1},
+		{"a%20b", http.StatusBadRequest, 1},
+		{"", http.StatusOK, 2},
+		{"", http.StatusOK, 3},
+	} {
+		status, answer := b.request(http.MethodPost, adminapi.Path("schedules", "s", "run")+"?key="+c.key, nil)
+		if s, _ := b.Machine.Schedule("s"); status != c.status || s.Messages != c.messages {
+			t.Errorf("%+v: %d %s, and %d messages", c, status, answer, s.Messages)
+		}
+	}
+}
