@@ -15,10 +15,15 @@ import (
 
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) error {
 	current := map[string]auth.PasswordID{} // by user
-	names := map[command.NodeID]string{}
+	names, temporary := map[command.NodeID]string{}, map[command.ConnID]int{}
 	found, err := read(a, r, func(v *state.View) []state.ConnInfo {
 		for _, m := range v.Members() {
 			names[m.ID] = m.Name
+		}
+		for _, l := range v.Links(a.now().UnixMilli()) {
+			if command.IsTemporary(l.Address) {
+				temporary[l.Conn.Conn]++
+			}
 		}
 		all := v.Connections()
 		for i := range all {
@@ -42,7 +47,8 @@ func (a *api) listConnections(w http.ResponseWriter, r *http.Request) error {
 		used := sockets[id].Password
 		return adminapi.Connection{
 			ID: id, Node: uint64(c.Node), User: c.Principal, Client: c.ContainerID, Consumers: c.Links,
-			NodeName: names[c.Node], Protocol: c.Protocol.String(), Socket: sockets[id].Socket,
+			TemporaryConsumers: temporary[c.Conn], NodeName: names[c.Node], Protocol: c.Protocol.String(),
+			Socket:      sockets[id].Socket,
 			OldPassword: used != 0 && used != current[c.Principal] && c.Principal != command.Anonymous,
 		}
 	}))

@@ -15,6 +15,8 @@ type Connection struct {
 	// Client is the connection's container ID, or the client ID that it has set.
 	Client    string `json:"client"`
 	Consumers int    `json:"consumers"`
+	// TemporaryConsumers counts those of them that read a temporary address, such as a library's queue for answers.
+	TemporaryConsumers int `json:"temporary_consumers"`
 	// Protocol is amqp, openmq, core, stomp or openwire.
 	Protocol string `json:"protocol"`
 	Socket
