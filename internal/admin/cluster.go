@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -65,8 +66,27 @@ func (a *api) showService(w http.ResponseWriter, _ *http.Request) error {
 	return writeJSON(w, http.StatusOK, a.Service.Service())
 }
 
-func (a *api) undrain(w http.ResponseWriter, _ *http.Request) error {
-	return writeJSON(w, http.StatusOK, a.Service.Undrain())
+// UndrainQuery is the name under which one node tells another to undrain. The answer is a [adminapi.NodeService] as JSON.
+const UndrainQuery = "undrain"
+
+func (a *api) undrain(w http.ResponseWriter, r *http.Request) error {
+	self := a.Service.Service().Node
+	node := self
+	if err := parameter(r.URL.Query(), "node", input.Number, &node); err != nil {
+		return err
+	}
+	if node == self {
+		return writeJSON(w, http.StatusOK, a.Service.Undrain())
+	}
+	var s adminapi.NodeService
+	text, err := a.PeerActivity(r.Context(), node, UndrainQuery)
+	if err = cmp.Or(err, json.Unmarshal(text, &s)); err != nil {
+		return unavailable(fmt.Errorf("cannot ask that node: %w; retry, or undrain it at its own address", err))
+	}
+	if s.Node != node {
+		return withStatus(http.StatusConflict, errors.New("that node runs an older version: undrain it at its own address"))
+	}
+	return writeJSON(w, http.StatusOK, s)
 }
 
 func (a *api) showCluster(w http.ResponseWriter, r *http.Request) error {

@@ -22,6 +22,7 @@ var parameterDocs = map[string]string{
 	"after":          "the next value from the previous response",
 	"selector":       "only messages that match this JMS selector",
 	"bodies":         "false returns only positions and overlays, without the messages",
+	"node":           "the ID of a member; the default is this node",
 	"standbys":       "false leaves the standbys out",
 	"inspect":        "true makes each node read its files again, and report whether it would start",
 	"exclude":        "comma-separated names of checks to skip",

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"os"
@@ -171,12 +172,14 @@ func (n *Node) resources() adminapi.Resources {
 }
 
 // activity returns this node's part of a cluster-wide list, for the peer that assembles the list. It also obeys
-// holdOffQuery.
+// holdOffQuery and admin.UndrainQuery.
 func (n *Node) activity(ctx context.Context, list string) ([]byte, error) {
 	switch list {
 	case holdOffQuery:
 		n.server.RefuseFor(holdOffFor)
 		return []byte("{}"), nil
+	case admin.UndrainQuery:
+		return json.Marshal(n.service.Undrain())
 	case adminapi.ResourcesList:
 		return admin.EncodeResources(n.resources()), nil
 	case admin.InspectionList:
