@@ -35,7 +35,7 @@ func (tx *Tx) Commit() {
 }
 
 // Prepare is the first phase of a two-phase commit. It is like Commit, but the broker keeps the transaction
-// undecided under the name xid until a Query decides it (rule C15 in docs/internals/rules.md). The outcome is
+// undecided under the name xid until a Query decides it (rule C15 in internal/rules.md). The outcome is
 // TxPrepared, or the final outcome if the transaction has been decided in the meantime. xid must be 1 to 256
 // bytes long.
 func (tx *Tx) Prepare(xid string) {

@@ -15,7 +15,7 @@ import (
 //
 // After a failover the link is attached from scratch, not resumed. No transaction is lost by that, because
 // OncemQ ties transactions to the session and not, as standard AMQP does, to this link (rule T7 in
-// docs/internals/rules.md). refusals counts the broker's detaches since the last successful attach.
+// internal/rules.md). refusals counts the broker's detaches since the last successful attach.
 type coordinator struct {
 	session  *Session
 	link     *engine.Link

@@ -54,7 +54,7 @@
 // # Invariants
 //
 //   - TxCommitted comes only from the broker. TxRolledBack comes from the broker, or from the certainty that no
-//     commit can apply. Anything else is TxUnknown (rules C4, C10 in docs/internals/rules.md).
+//     commit can apply. Anything else is TxUnknown (rules C4, C10 in internal/rules.md).
 //   - A send gets its number when it is first passed to the engine. The number is reused only to resend the
 //     same message, which lets the broker recognise the repeat (C9).
 //   - The client never lets the broker forget an outcome that has not been reported (C2).

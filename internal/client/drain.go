@@ -4,7 +4,7 @@ import "slices"
 
 // drain finds out whether a message is available right now. It grants credit with AMQP's drain flag, which
 // makes the broker use up that credit or return it. The broker first delivers every available message that any
-// node stored before the request, and only then returns credit (see [4.6] in docs/internals/rules.md).
+// node stored before the request, and only then returns credit (see [4.6] in internal/rules.md).
 type drain struct {
 	queued []*Op // requests that wait for the next drain, because the drain in flight could miss newer messages
 	active []*Op // requests that the drain in flight will answer

@@ -171,7 +171,7 @@ func (c *Client) dispatchLink(ev engine.Event) {
 
 // awaitsReply reports whether the node owes the client a reply. If so, the client fails over after
 // Config.Silence without input, rather than after the much longer idle timeout (rule C4 in
-// docs/internals/rules.md).
+// internal/rules.md).
 func (c *Client) awaitsReply() bool {
 	if c.phase != phaseOpen {
 		return c.phase == phaseOpening || c.phase == phaseClosing

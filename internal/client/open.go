@@ -15,7 +15,7 @@ import (
 
 // sendOpen sends the Open frame after the SASL exchange. The desired capability turns on OncemQ's extensions.
 // The broker then ignores anything more from this client's earlier connections (see [1.4] in
-// docs/internals/rules.md), lets it resume sessions, and sends heartbeats while a reply is due.
+// internal/rules.md), lets it resume sessions, and sends heartbeats while a reply is due.
 func (c *Client) sendOpen() error {
 	o := *amqp.NewOpen(c.cfg.ContainerID)
 	o.Hostname = c.cfg.Hostname

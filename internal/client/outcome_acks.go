@@ -9,7 +9,7 @@ import (
 
 // maxUnknown is how many of a session's transactions may have an outcome that no caller has received. At that
 // number the session refuses new transactions, because the broker has to keep all those outcomes (rule C2 in
-// docs/internals/rules.md).
+// internal/rules.md).
 const maxUnknown = 1000
 
 // outcomeAcks tracks which of a session's transaction outcomes the broker may forget. Transactions are numbered

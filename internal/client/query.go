@@ -23,7 +23,7 @@ type Query struct {
 	// Op ends when the answer has been filled in, or with an error.
 	Op
 	// ID is the transaction to ask about. If Decide is set, the broker first rolls the transaction back if it
-	// is undecided, so that the answer is final (rule C3 in docs/internals/rules.md).
+	// is undecided, so that the answer is final (rule C3 in internal/rules.md).
 	ID     TxID
 	Decide bool
 	// Action is for two-phase commit (C15). It is "commit" or "rollback" to decide the transaction that was

@@ -237,7 +237,7 @@ func (r *Receiver) topUp() {
 // onAttach handles the broker's Attach. On a resume, the broker's unsettled map gives the fate of each held
 // delivery. An entry with an outcome means that our settlement was applied. An entry without one means that the
 // delivery is still ours, and a transfer will resume it. A missing entry means that it is lost (see [3.3] in
-// docs/internals/rules.md).
+// internal/rules.md).
 func (r *Receiver) onAttach(ev *engine.Event) {
 	if ev.Refused || (r.lookupOnly && ev.Attach.Source == nil) {
 		return // a Detach with the reason follows

@@ -155,7 +155,7 @@ func (c *Client) backoff() time.Duration {
 
 // inDoubtBackoff limits the wait between dials while a caller waits for the outcome of a commit. If the cluster
 // comes back before the caller's deadline, the client must reconnect in time to learn the outcome (rule S6 in
-// docs/internals/rules.md). The fast dials end when the caller stops waiting. The limit does not apply after a
+// internal/rules.md). The fast dials end when the caller stops waiting. The limit does not apply after a
 // node fell silent, because that node may be overloaded.
 const inDoubtBackoff = 250 * time.Millisecond
 

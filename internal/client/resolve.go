@@ -36,7 +36,7 @@ var errFailover error = &RollbackError{
 
 // expire ends the transaction because its session is gone: the session has failed, or the broker has dropped it
 // while the client was disconnected. If no commit was sent, the transaction is rolled back. Otherwise the
-// client queries the outcome, because it must not guess (rule C5 in docs/internals/rules.md).
+// client queries the outcome, because it must not guess (rule C5 in internal/rules.md).
 func (tx *Tx) expire(cause error) {
 	tx.removeFromSession()
 	switch {

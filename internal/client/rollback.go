@@ -15,7 +15,7 @@ func (tx *Tx) abort(err error) {
 }
 
 // Rollback starts the rollback. If a commit may already have been sent, it waits for the outcome of that commit
-// instead, which may be TxCommitted (rule C10 in docs/internals/rules.md). As after Commit, the caller must
+// instead, which may be TxCommitted (rule C10 in internal/rules.md). As after Commit, the caller must
 // call Result or Abandon.
 func (tx *Tx) Rollback() {
 	tx.waiters++

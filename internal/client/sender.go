@@ -78,7 +78,7 @@ func (snd *Sender) currentLink() *engine.Link { return snd.link }
 func (snd *Sender) owner() *Session { return snd.session }
 
 // attach attaches the link on the current connection. The Attach frame's unsettled map lists the plain sends
-// that may have been stored, so that the broker reports their outcomes (see [1.6] in docs/internals/rules.md).
+// that may have been stored, so that the broker reports their outcomes (see [1.6] in internal/rules.md).
 func (snd *Sender) attach() {
 	a := *amqp.NewAttach(snd.name, amqp.RoleSender)
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond

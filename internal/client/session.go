@@ -12,7 +12,7 @@ import (
 )
 
 // SessionID identifies a session. The broker derives it from the log entry that opens the session, so it is
-// never reused (rule C1 in docs/internals/rules.md).
+// never reused (rule C1 in internal/rules.md).
 type SessionID [16]byte
 
 // maxRefusals limits the retries in a row after the broker refuses a session, a coordinator link or a query.

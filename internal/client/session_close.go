@@ -77,7 +77,7 @@ func (s *Session) endIfIdle() {
 
 // sendEnd sends the End frame. An End without an error lets the broker forget the outcomes of all of the
 // session's transactions. If a transaction is undecided, or no caller has received its outcome, the End
-// therefore carries an error that asks the broker to keep them (rule C2 in docs/internals/rules.md).
+// therefore carries an error that asks the broker to keep them (rule C2 in internal/rules.md).
 func (s *Session) sendEnd() {
 	if s.amqpSession == nil || s.amqpSession.Ended() {
 		return

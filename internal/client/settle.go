@@ -48,7 +48,7 @@ type Delivery struct {
 
 // Settlement is the settling of one delivery outside a transaction. It takes three steps: the client sends the
 // outcome, the broker repeats it once it is applied, and the client settles. The broker remembers the result
-// until the third step, so that a resume can report it (see [3.3] in docs/internals/rules.md).
+// until the third step, so that a resume can report it (see [3.3] in internal/rules.md).
 type Settlement struct {
 	Op
 	delivery *Delivery

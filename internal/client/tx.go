@@ -11,7 +11,7 @@ import (
 
 // TxID identifies a transaction, and is its AMQP txn-id. It consists of the session's 16-byte ID, and the
 // transaction's number in that session in 8 bytes, big-endian. It is never reused (rule C1 in
-// docs/internals/rules.md).
+// internal/rules.md).
 type TxID [24]byte
 
 // String returns the session's ID in hex, a slash, and the transaction's number.

@@ -1,5 +1,5 @@
 // Package growth checks that an operation costs no more because of objects that it does not touch (rule C23 in
-// docs/internals/rules.md). It runs every kind of command, the gateway's requests and the admin API's pages in a broker
+// internal/rules.md). It runs every kind of command, the gateway's requests and the admin API's pages in a broker
 // that has many objects of every kind, and again in one that has ten times as many. Only tests use it.
 //
 // It compares work that the code cannot misreport, and never time. Its tests compare allocated bytes. In their long

@@ -4,7 +4,7 @@
 // same events, byte for byte.
 //
 // [Run] runs one simulation. Clients work while faults are injected. Then the faults end, the queues are
-// drained, and the checkers compare what the clients were told with what happened. docs/internals/rules.md
+// drained, and the checkers compare what the clients were told with what happened. internal/rules.md
 // lists the checkers as K1 to K18. The histories of administered queues and of transaction outcomes must be
 // linearizable (K7). They are passed to [Config].Judge, because that check needs a module that only tests may
 // import.

@@ -143,7 +143,7 @@ func (ac *accessControl) permit(user string, roles []string) *command.Permit {
 }
 
 // manages reports whether a connection's user may manage the cluster. Such a user may ask for the outcomes of other
-// users' transactions (rule C3 in docs/internals/rules.md).
+// users' transactions (rule C3 in internal/rules.md).
 func (ac *accessControl) manages(c *conn) bool {
 	return ac.permitOf(c).Allows(command.PermManage, command.ClusterAddress)
 }

@@ -3,7 +3,7 @@ package state
 import "github.com/oncemq/oncemq/internal/broker/command"
 
 // This file counts how messages leave a queue or subscription, to tell when much of its work is lost (rule C29 in
-// docs/internals/rules.md). The counts are not stored, and only monitoring depends on them.
+// internal/rules.md). The counts are not stored, and only monitoring depends on them.
 
 const (
 	// The window consists of the present period and the two before it, so it covers the last 10 to 15 minutes.

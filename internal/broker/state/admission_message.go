@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// This file refuses the messages that would be confirmed, and then reach nobody (rule C33 in docs/internals/rules.md).
+// This file refuses the messages that would be confirmed, and then reach nobody (rule C33 in internal/rules.md).
 // The texts are stored for numbered sends, so they can change only with a feature level.
 
 // checkReachable refuses such a message. a is nil if the send will create the address with that name and routing.

@@ -220,7 +220,7 @@ func (m *Machine) applyRecord() error {
 
 // inSequence reports whether the current record is the next one in its node's current epoch, and if so counts
 // it as applied. This applies each record exactly once and in order, however often it is proposed (see [1.1,
-// 1.2] in docs/internals/rules.md). inSequence also emits the effect that confirms the record, or that asks the
+// 1.2] in internal/rules.md). inSequence also emits the effect that confirms the record, or that asks the
 // node for a missing one.
 func (m *Machine) inSequence() bool {
 	n := m.members.nodes[m.entry.record.Node]

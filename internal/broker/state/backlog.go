@@ -271,7 +271,7 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 // messages, and the others are standby links. The active link is the one that got the last message or, if that has
 // ended, the oldest live link. The result is nil if there is no such link or it has no credit. It is also nil while
 // another link holds deliveries, which must be settled or returned first to keep the order (rule C11 in
-// docs/internals/rules.md).
+// internal/rules.md).
 func (s *subscription) activeLink() *link {
 	byID := func(l *link, id uint64) int { return cmp.Compare(l.id, id) }
 	at, live := slices.BinarySearchFunc(s.links, s.lastLink, byID)

@@ -17,7 +17,7 @@ import (
 // Message groups. All messages with the same group-id (AMQP 1.0 section 3.2.4, or JMSXGroupID) go to one link, the
 // group's owner. That is the link that got the first of them, for as long as it is live, which means until it ends.
 // A group changes owner only while none of its messages is in flight, so they are processed in order (rule C11 in
-// docs/internals/rules.md). backlog_serial.go builds serial groups on this, and lets groups wait for a retry.
+// internal/rules.md). backlog_serial.go builds serial groups on this, and lets groups wait for a retry.
 //
 // Each subscription scans its waiting messages and indexes them in heaps: one for each group, and one for the
 // messages without an owner. A link therefore never has to skip another link's message twice. Only the owners

@@ -3,7 +3,7 @@ package state
 import "github.com/oncemq/oncemq/internal/testkit/mutant"
 
 // With on-dead-letter=hold, a grouped message that would become a dead letter is put on hold instead (rule C34 in
-// docs/internals/rules.md). That is a back-off without a timer, which only an operator ends. The manual calls such a
+// internal/rules.md). That is a back-off without a timer, which only an operator ends. The manual calls such a
 // message held, but here that word is for the deliveries of a link.
 //
 // From then on its delivery locks the group until it leaves the subscription, even while it waits for a consumer. It is

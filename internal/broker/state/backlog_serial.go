@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Serial groups (rule C30 in docs/internals/rules.md). With the policy groups=serial, no link owns a group. A delivery
+// Serial groups (rule C30 in internal/rules.md). With the policy groups=serial, no link owns a group. A delivery
 // locks its group instead, while a link holds it and during its back-off. A locked group has the owner lockedGroup,
 // which is no link, so mayReceive gives its other messages to nobody. It is forgotten as soon as it is unlocked.
 //

@@ -43,7 +43,7 @@ type dirtyBranches struct {
 
 // Limits for each user. maxPrepared counts the undecided transactions, and those that an operator has decided but
 // whose owner has not been told yet. maxDecided counts the other decided transactions, which are remembered so that
-// a repeated decision gets the same answer (rule C15 in docs/internals/rules.md).
+// a repeated decision gets the same answer (rule C15 in internal/rules.md).
 const (
 	maxPrepared = 10_000
 	maxDecided  = 20_000

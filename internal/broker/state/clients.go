@@ -144,7 +144,7 @@ const (
 )
 
 // Durations in ms. The grace periods are how long a disconnected client's deliveries stay reserved (rule C6 in
-// docs/internals/rules.md). They are in cluster uptime, which pauses while the cluster is down. retention is how
+// internal/rules.md). They are in cluster uptime, which pauses while the cluster is down. retention is how
 // long transaction outcomes and settlement results are kept (C2). It is in steady time, which ignores an operator's
 // changes to the clock.
 const (

@@ -54,7 +54,7 @@ type dirtyDispatcher struct {
 // storedFlags are the delivery flags that are written to disk.
 const storedFlags = deliverySeen | deliverySkipped | deliveryDelayed | deliveryGrouped
 
-// redeliveryLimit is the default of max-failures (rule C13 in docs/internals/rules.md). The default schedule starts to
+// redeliveryLimit is the default of max-failures (rule C13 in internal/rules.md). The default schedule starts to
 // back off at that failure instead.
 const redeliveryLimit = 10
 

@@ -6,7 +6,7 @@ import (
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
 )
 
-// Due retries take turns in the order in which they came due (rule C30 in docs/internals/rules.md). In the order of the
+// Due retries take turns in the order in which they came due (rule C30 in internal/rules.md). In the order of the
 // queue, the oldest messages would come due again before busy consumers reach the others.
 
 // joinLine puts a retry behind all that are due now. One that was only prefetched keeps its place.

@@ -121,7 +121,7 @@ func (dp *dispatcher) settle(l *link, di uint32, d *command.Disposition) {
 
 // reject dead-letters a delivery, with the receiver's description of the error. In a queue that is its own
 // dead-letter queue, the message returns to its position instead, and this link does not get it again (rule C13 in
-// docs/internals/rules.md).
+// internal/rules.md).
 func (dp *dispatcher) reject(l *link, di uint32, description string) {
 	s := l.sub
 	if dp.addresses.isOwnDLQ(s.address) && !dp.mayHold(s, di) {

@@ -5,7 +5,7 @@ import (
 )
 
 // By default, and under groups=serial or retry-for, due retries get a quarter of the consumers' time while other
-// messages wait (rule C30 in docs/internals/rules.md). Those others are called first attempts here, although some have
+// messages wait (rule C30 in internal/rules.md). Those others are called first attempts here, although some have
 // been returned. dispatcher_line.go decides which retry goes.
 //
 // A due retry never goes before an earlier first attempt. It lets later ones of its priority pass until it is the

@@ -25,7 +25,7 @@
 //   - A change to what an entry does needs a new feature level, and lower levels keep their behaviour. Each such
 //     change has a name, which is a [command.Feature].
 //
-// Codes such as C13 and [4.4] refer to docs/internals/rules.md.
+// Codes such as C13 and [4.4] refer to internal/rules.md.
 //
 // # Terms
 //

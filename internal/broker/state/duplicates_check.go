@@ -12,7 +12,7 @@ import (
 )
 
 // An application can give a message a duplicate ID in its application properties (rule C9 in
-// docs/internals/rules.md). The address that stores the message remembers the ID in the same log entry
+// internal/rules.md). The address that stores the message remembers the ID in the same log entry
 // (duplicates.go), and stores no other message with that ID until it forgets it. IDs are kept by address name, so
 // they survive when an auto-delete address is deleted and created again.
 //

@@ -152,7 +152,7 @@ func (ep *endpoints) changeLinkEnd(c *command.LinkEnd, p *plan) {
 		ep.subscriptions.end(l.sub)
 	}
 	// A link that is only detached may resume. A pre-settled link cannot, so it ends, which consumes its remaining
-	// deliveries (rule C13 in docs/internals/rules.md).
+	// deliveries (rule C13 in internal/rules.md).
 	if !c.Closed && !l.presettled {
 		ep.stopLink(l)
 		ep.links.dropIfDrained(l)

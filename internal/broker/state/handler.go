@@ -88,7 +88,7 @@ func byKind(rows []handler) []handler {
 
 // findProposer reports whether the current record may hold a command with this header, and puts its connection into
 // the plan. A connection that has ended or belongs to another node or epoch may not, so a late frame from an old
-// connection never changes anything (rule C12 in docs/internals/rules.md).
+// connection never changes anything (rule C12 in internal/rules.md).
 func (m *Machine) findProposer(h *command.Header, p *plan) bool {
 	record := &m.entry.record
 	if (h.From == command.FromLeader) != (record.Node == 0) {

@@ -57,7 +57,7 @@ type link struct {
 	session      *session // nil if the client cannot resume
 	name         string
 	// presettled means at-most-once delivery: a message is consumed once it has been written to the socket (rule
-	// C13 in docs/internals/rules.md).
+	// C13 in internal/rules.md).
 	presettled bool
 	// ended is true if the link gets no more messages, but keeps the deliveries that it holds. A link that
 	// ended with a job to return its deliveries has a returnRule instead.

@@ -65,7 +65,7 @@ func (mb *membership) nodeUp(c *command.NodeUp, _ *plan) {
 
 // endEpoch ends a node's epoch and all its connections, and discards its incomplete large command. The node can no
 // longer report what it wrote to its clients, so all messages dispatched to them count as possibly delivered (rule
-// C8 in docs/internals/rules.md).
+// C8 in internal/rules.md).
 func (mb *membership) endEpoch(n *node) {
 	if n.epoch == 0 {
 		return

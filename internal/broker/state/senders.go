@@ -51,7 +51,7 @@ type dirtySenders struct {
 }
 
 // stream remembers the send numbers of one sender link of a session. A client that resends after a failover gets
-// the original result for each number, and no message is stored twice (rule C9 in docs/internals/rules.md). A
+// the original result for each number, and no message is stored twice (rule C9 in internal/rules.md). A
 // stream outlives its links and connections.
 type stream struct {
 	persistence

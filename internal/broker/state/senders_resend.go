@@ -18,7 +18,7 @@ import (
 // queue an object to be written to disk at the end of the log entry.
 
 // window is the resend window of one sender link: the message-ids that were most recently stored over it (rule C9
-// in docs/internals/rules.md). After a lost connection, Qpid JMS attaches the link again and resends its unanswered
+// in internal/rules.md). After a lost connection, Qpid JMS attaches the link again and resends its unanswered
 // messages. A message whose ID is in the window from an earlier attachment is accepted, but not stored again.
 //
 // A window is identified by user, container ID, link name and address. It is created with the first attachment,

@@ -57,7 +57,7 @@ type dirtySessions struct {
 }
 
 // session gives transactions and numbered sends an identity that survives a failover (rules C1 and C9 in
-// docs/internals/rules.md). It is either the session of a client that can resume, or a transaction token. A token
+// internal/rules.md). It is either the session of a client that can resume, or a transaction token. A token
 // has no links or connection, and only lets any AMQP client give its transactions IDs
 // (docs/reference/amqp-extensions.md).
 type session struct {

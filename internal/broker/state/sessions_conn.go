@@ -103,7 +103,7 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen, _ *plan) {
 // supersede cleans up after a client that opens a new connection. It closes the earlier connection of the same
 // process, which the nonce identifies. It also ends the grace periods of the client's other, disconnected
 // processes. The new process is taken to have replaced them, so their messages need not stay reserved (rule C6 in
-// docs/internals/rules.md).
+// internal/rules.md).
 func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
 	for _, old := range slices.Clone(cl.conns) {
 		if old.nonce == nonce && !mutant.On(mutant.FormerConnLives) {

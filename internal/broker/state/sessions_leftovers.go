@@ -7,7 +7,7 @@ import (
 
 // This file forgets leftovers (totals_leftovers.go) before their retention ends. That is safe because an ID is never
 // reused: a commit in an unknown session does not apply, and a question about it is answered with TxExpired (rule C5 in
-// docs/internals/rules.md).
+// internal/rules.md).
 
 // These are the times in ms for which a leftover is safe from dropExcess after each use. Its client can then still ask
 // for an outcome after a failover and, unless memory is short, after an outage.

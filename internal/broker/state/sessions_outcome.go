@@ -43,7 +43,7 @@ func reasonCode(reason string) uint8 { return uint8(slices.Index(reasonCodes, re
 const reasonOther = 255
 
 // maxOutcomes limits a session's outcome records. It allows for the 1,000 older outcomes that the client may list
-// as still unknown, and for 1,000 newer ones that it has not acknowledged yet (rule C2 in docs/internals/rules.md).
+// as still unknown, and for 1,000 newer ones that it has not acknowledged yet (rule C2 in internal/rules.md).
 const maxOutcomes = 2 * command.MaxUnknown
 
 // txStatus is what the state knows about a transaction ID before a command acts on it.

@@ -8,7 +8,7 @@ import (
 // entries that were acknowledged: after a restore from backup, and after a forced recovery. In both cases one entry
 // ends every connection, resets every node's state and retires every session. A missing outcome record no longer
 // proves anything, so queries about transactions of the old timeline are answered with TxExpired (rules C1 and C5
-// in docs/internals/rules.md). Queues, messages and users are kept.
+// in internal/rules.md). Queues, messages and users are kept.
 
 // sortedSessions returns the sessions in order of ID.
 func sortedSessions[K comparable](in map[K]*session) []*session {

@@ -72,7 +72,7 @@ type ConnInfo struct {
 // Counters are totals since the cluster was created. They are equal on all nodes.
 type Counters struct {
 	// LostPresettled counts messages on pre-settled (at-most-once) links whose client's node was lost. They may or
-	// may not have reached the client, and are not sent again (rule C13 in docs/internals/rules.md).
+	// may not have reached the client, and are not sent again (rule C13 in internal/rules.md).
 	LostPresettled uint64
 	// DeadLettered counts messages moved to a dead-letter queue.
 	DeadLettered uint64

@@ -66,7 +66,7 @@ type subscription struct {
 	address           *address
 	priorities        []priorityState // parallel to address.nextSeq
 	// returned holds the sequence numbers of the messages that links have returned. They are delivered again in
-	// their original order, before the unread messages of their priority (rule C11 in docs/internals/rules.md).
+	// their original order, before the unread messages of their priority (rule C11 in internal/rules.md).
 	returned     seqnum.Set
 	staleReturns seqnum.Heap // only below feature level 5; see legacy_returned.go
 	// delayed holds the messages that are not due yet or in back-off, except purged and unread ones.

@@ -15,7 +15,7 @@ import (
 //
 // A single command carries all of a transaction's sends and settlements, so one log entry decides it. A transaction
 // that has an ID also gets an outcome record in its session, written by that same entry. Repeating the command
-// returns the recorded outcome and changes nothing (rules C1 and C2 in docs/internals/rules.md).
+// returns the recorded outcome and changes nothing (rules C1 and C2 in internal/rules.md).
 //
 // An ID is a session's ID and a number. The session is either that of a client that can resume, or a
 // transaction token, which any AMQP client can obtain. A token's transactions are called "named", and cannot be

@@ -12,7 +12,7 @@ import (
 )
 
 // Two-phase commit. Prepare runs all the checks of a commit and then promises that the commit will succeed (rule
-// C15 in docs/internals/rules.md). A prepared transaction therefore must not depend on its client, its session or
+// C15 in internal/rules.md). A prepared transaction therefore must not depend on its client, its session or
 // the fate of any address. Its deliveries move to a holding link, which is an internal link without a client. Its
 // messages wait in a record that refers to their addresses by name.
 //

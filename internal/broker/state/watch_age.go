@@ -7,7 +7,7 @@ import (
 )
 
 // This file finds the age of a subscription: the time for which its oldest unconsumed message has been due (rule C29 in
-// docs/internals/rules.md). It reads nothing from disk.
+// internal/rules.md). It reads nothing from disk.
 
 // maxAged limits the messages that an ageSearch examines in each list and priority. Only delayed messages can make it
 // examine more than a few, because the others are in the order of their age.

@@ -27,7 +27,7 @@ const (
 	// groupBytes is roughly how many bytes of entries are applied with one write batch.
 	groupBytes = 1 << 20
 	// digestEvery is how often, in entries, the nodes compare their digests, which are running hashes of all
-	// changes to the state (see [7.2] in docs/internals/rules.md).
+	// changes to the state (see [7.2] in internal/rules.md).
 	digestEvery = 4096
 	// digestPeriodMillis divides the cluster's uptime into periods. The nodes also compare their digests after the
 	// first entry of each, so a quiet cluster is checked, and an idle one stays idle.

@@ -23,7 +23,7 @@ func (a *applier) applyEntry(e *pb.Entry, effects []command.Effect) ([]command.E
 		return a.configure(e, effects)
 	}
 	if t := e.GetType(); t != pb.EntryNormal {
-		// Ignoring an unknown entry would make the replicas diverge (see [7.1] in docs/internals/rules.md).
+		// Ignoring an unknown entry would make the replicas diverge (see [7.1] in internal/rules.md).
 		return effects, fmt.Errorf("entry %d: %w: it is of type %d, which this version doesn't know: "+
 			"run the version that the other nodes run", index, command.ErrNewer, t)
 	}

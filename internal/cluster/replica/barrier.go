@@ -25,7 +25,7 @@ const (
 	// barrierTimeout is how long a caller waits before it is told that no majority is reachable.
 	barrierTimeout = 5 * time.Second
 	// leaseLength is how long a node may write deliveries, counted from when it sent a barrier that succeeded
-	// (see [3.8] in docs/internals/rules.md).
+	// (see [3.8] in internal/rules.md).
 	leaseLength = time.Second
 	// leaseRenew is how often the lease is renewed while the node needs one.
 	leaseRenew = 300 * time.Millisecond

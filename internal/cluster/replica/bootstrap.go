@@ -22,7 +22,7 @@ const bootstrapRetry = 30 * time.Millisecond
 // Each data directory gets a random birth ID when it is created. The cluster ID is a hash of all these IDs, so
 // every node computes the same one, whichever finishes first. A directory that was emptied later has a new
 // birth ID, computes a different cluster ID, and is refused. That keeps it from voting under its old node ID
-// (see [8.2] in docs/internals/rules.md).
+// (see [8.2] in internal/rules.md).
 func (r *Replica) bootstrap(ctx context.Context) (peer.Identity, error) {
 	identity := r.roster.identity()
 	if identity.Cluster != [16]byte{} {

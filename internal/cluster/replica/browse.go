@@ -18,7 +18,7 @@ const (
 )
 
 // Browse reads the next messages of a queue from this node's replica, without using the log (see [4.7] in
-// docs/internals/rules.md). It never blocks, and fails only if this version cannot decode the request's filter.
+// internal/rules.md). It never blocks, and fails only if this version cannot decode the request's filter.
 // A request with a Limit of 0 or less only cancels the browser's previous request.
 //
 // done is called once with the answer, on the apply goroutine and never on the caller's stack. It must not

@@ -21,7 +21,7 @@ import (
 //
 // Every node reports its free-space level (OK, low or full) to all others, and the leader proposes each change
 // as a command. Once a majority is full, the state refuses operations that need space (see [8.5] in
-// docs/internals/rules.md). Operations that free space can still be written, because a full node releases its
+// internal/rules.md). Operations that free space can still be written, because a full node releases its
 // reserve: a file that only holds space for this case. Nodes report their memory budgets in the same way, and
 // the state enforces the smallest.
 

@@ -17,7 +17,7 @@ import (
 
 const (
 	// clockSlackMillis is how far a confirmed timestamp may be from the majority's time (see [4.5] in
-	// docs/internals/rules.md).
+	// internal/rules.md).
 	clockSlackMillis = 1000
 	// maxSkewMillis is the difference from which two clocks disagree.
 	maxSkewMillis = 5000

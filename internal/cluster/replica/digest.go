@@ -14,7 +14,7 @@ import (
 const digestRetry = 2 * time.Second
 
 // digestReports holds this node's digests until the state has recorded them (see [7.2] in
-// docs/internals/rules.md). They travel to the leader as notes, which are messages outside Raft. A note is lost
+// internal/rules.md). They travel to the leader as notes, which are messages outside Raft. A note is lost
 // if the leader changes or none is known, so they are resent at the time at.
 type digestReports struct {
 	waiting []peer.Note // oldest first; the state keeps only four for each node, so add drops older ones

@@ -55,7 +55,7 @@
 //
 // # Invariants
 //
-//   - No command is answered before a majority has it on disk (rule C14 in docs/internals/rules.md). The only
+//   - No command is answered before a majority has it on disk (rule C14 in internal/rules.md). The only
 //     exception is the demo's unsafe mode, which safety.go describes.
 //   - A failed write or fsync is never retried, unless the disk is merely full. Options.Fatal is called and
 //     must end the process.

@@ -21,7 +21,7 @@ const (
 	// silenceLimit is how long a node may fail to answer the leader. After that the leader grants it no further
 	// lease. Once silenceLimit has also passed since the last grant, the leader ends the node's epoch. The
 	// limit is longer than leaseLength, so the node has stopped writing deliveries by then (see [3.8] in
-	// docs/internals/rules.md).
+	// internal/rules.md).
 	silenceLimit = 1500 * time.Millisecond
 	// epochRequestEvery is how often a node without an epoch asks for one.
 	epochRequestEvery = 200 * time.Millisecond

@@ -10,7 +10,7 @@ import (
 // The errors of this package. Match them with errors.Is.
 var (
 	// ErrEmptyDirectory means that the data directory is empty although the cluster exists. A node that has
-	// lost its disk must not vote under its old identity (see [8.2] in docs/internals/rules.md).
+	// lost its disk must not vote under its old identity (see [8.2] in internal/rules.md).
 	ErrEmptyDirectory = errors.New("oncemq: the data directory is empty but the cluster exists")
 
 	// ErrNoEpoch means that nothing was proposed, because the node has no epoch: the cluster does not currently

@@ -49,7 +49,7 @@ func (r *Replica) describeState(m *datadir.Manifest, in *kv.State) (err error) {
 // fetchLoop is the goroutine that fetches a checkpoint when this node needs one. Once the checkpoint is
 // complete and verified, it closes the node's clients and stops the replica, so that the next Open installs it.
 // The clients must be closed because this node never applies the entries that the checkpoint covers, so they
-// would wait forever for the answers in those entries (see [1.3] in docs/internals/rules.md).
+// would wait forever for the answers in those entries (see [1.3] in internal/rules.md).
 func (r *Replica) fetchLoop(ctx context.Context) {
 	for {
 		select {

@@ -115,7 +115,7 @@ func (l *leader) keepsUp(id uint64, pr tracker.Progress) bool {
 
 // announceSynced computes the highest committed index that every node has on disk, and announces it when it
 // rises. Nodes truncate their logs up to that index, and past it only if the log has grown too long (see [6.2]
-// in docs/internals/rules.md).
+// in internal/rules.md).
 //
 // The index is also repeated to every voter that has not acknowledged it to this leader. Such a node may have
 // lost entries that it acknowledged to an earlier leader, and has no other way to find out (see

@@ -26,7 +26,7 @@ type logGuard struct {
 // A heartbeat's commit index is never above what its receiver has acknowledged as synced in that term, so an
 // index past the end of the log proves the loss. Raft would panic on it. The log cannot detect such a loss by
 // itself (docs/format/log.md). The node must not continue, because its acknowledgements counted towards
-// majorities (see [8.2] in docs/internals/rules.md).
+// majorities (see [8.2] in internal/rules.md).
 func (g *logGuard) checkHeartbeat(m *pb.Message) error {
 	if m.GetType() != pb.MsgHeartbeat || m.GetTerm() < g.term {
 		return nil

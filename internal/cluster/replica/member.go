@@ -90,7 +90,7 @@ type memberAction struct {
 // plan compares Raft's configuration with the desired members, and returns the next step.
 //
 // New members start as learners. Voters change only by joint consensus, from one odd number of voters to
-// another (see [8.8] in docs/internals/rules.md). A change waits until a majority of the new voters has caught
+// another (see [8.8] in internal/rules.md). A change waits until a majority of the new voters has caught
 // up, so that commits never wait for a node to fetch the log. A departing leader transfers leadership during
 // the joint phase, while it still has a vote.
 func plan(s *memberView) memberAction {

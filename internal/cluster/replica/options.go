@@ -72,7 +72,7 @@ type Options struct {
 	// when it has contact again. It must not block. It may be nil.
 	CutOff func(bool)
 	// Fatal is called once, on any goroutine, when the node cannot continue: after a failed write or fsync
-	// (rule C14 in docs/internals/rules.md), corruption that it cannot recover from, or a panic in the state
+	// (rule C14 in internal/rules.md), corruption that it cannot recover from, or a panic in the state
 	// machine. It must end the process. If it is nil, the replica stops writing and Run returns the error.
 	Fatal func(error)
 	// Version is the binary's version, for messages. It is shortened to command.MaxVersion bytes.

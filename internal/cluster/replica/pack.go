@@ -12,7 +12,7 @@ import (
 // replication and one fsync.
 
 // packer is the leader's queue of records that it has received and not yet proposed. It packs them into
-// entries, and gives each node an equal share of the bytes (see [8.6] in docs/internals/rules.md).
+// entries, and gives each node an equal share of the bytes (see [8.6] in internal/rules.md).
 type packer struct {
 	streams map[uint64]*stream
 	order   []uint64 // the node IDs, in a fixed order

@@ -31,7 +31,7 @@ const (
 
 // sender tracks the stream of records from this node to the leader. A stream is one pass over the unapplied
 // records, in order. The sender starts a new one, from the oldest unapplied record, in each new term and
-// whenever a record may have been lost (see [1.1] in docs/internals/rules.md).
+// whenever a record may have been lost (see [1.1] in internal/rules.md).
 type sender struct {
 	proposals *proposalQueue
 

@@ -15,7 +15,7 @@ const (
 )
 
 // scheduler decides when the bodies that connections propose become records. Those of a quiet connection do so at
-// once. Busy connections take turns, and share a window (see [8.6] in docs/internals/rules.md). Each connection's
+// once. Busy connections take turns, and share a window (see [8.6] in internal/rules.md). Each connection's
 // order stays. The zero value is ready.
 type scheduler struct {
 	flows  map[command.ConnID]*flow

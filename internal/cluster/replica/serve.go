@@ -35,7 +35,7 @@ func (s *steps) propose(body []byte, done func(error)) bool {
 }
 
 // Backlog returns how many bytes this node has proposed and not yet applied. Above 8 MiB, senders should get no
-// credit (see [8.6] in docs/internals/rules.md).
+// credit (see [8.6] in internal/rules.md).
 func (s *steps) Backlog() int { return s.proposals.backlog() }
 
 // LargeBacklog returns the part of Backlog that belongs to large bodies, and has not entered the log.

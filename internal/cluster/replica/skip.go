@@ -11,7 +11,7 @@ import (
 )
 
 // Skips lists the entries that the operator has told this node not to apply, because they make the state
-// machine panic (see [4.4] in docs/internals/rules.md).
+// machine panic (see [4.4] in internal/rules.md).
 type Skips []datadir.Skip
 
 func (s Skips) has(e *pb.Entry) bool {

@@ -30,7 +30,7 @@ type StepOptions struct {
 	Cluster [16]byte
 	// Timeline is the number of restores and forced recoveries, as in the node's identity file. If it is higher
 	// than the state's, the first leader starts a new timeline whose voters are Voters (see [8.7] in
-	// docs/internals/rules.md).
+	// internal/rules.md).
 	Timeline uint16
 	// Log and State are the node's storage. The caller opens and closes them, and reopens them for the next
 	// Stepper after a crash.

@@ -11,7 +11,7 @@ const (
 	// maxUnloggedUptimeMillis is how much cluster uptime may pass without an entry while one of the state's
 	// timers waits for a certain uptime. Cluster uptime is a clock that runs only while there is a leader (see
 	// clock.go). Uptime that a leader has not written to the log is lost with its leadership. Without this
-	// limit, frequent elections could keep a timer from ever firing (see [4.5] in docs/internals/rules.md).
+	// limit, frequent elections could keep a timer from ever firing (see [4.5] in internal/rules.md).
 	maxUnloggedUptimeMillis = 1000
 	// tickPause limits the pause between two Tick commands, which give the state an entry in which to fire its
 	// timers. Below this limit, the pause is as long as the previous Tick took to be applied.

@@ -12,7 +12,7 @@ import (
 )
 
 // ForcedRecovery describes how a directory whose cluster is lost becomes the only node of a new cluster (see
-// [8.7] in docs/internals/rules.md).
+// [8.7] in internal/rules.md).
 type ForcedRecovery struct {
 	// Cluster is the new cluster's ID. Timeline is its count of restores and forced recoveries. Transaction IDs
 	// include the timeline, so a higher one keeps them from being reused.

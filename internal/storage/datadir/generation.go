@@ -15,7 +15,7 @@ import (
 // A generation is a Raft log together with the state that results from it. The two must fit together, so a
 // checkpoint (a copy of another node's state) or a repair replaces both at once with a new generation. The
 // identity file holds the number of the current generation. Replacing that file is atomic, so one write commits
-// the switch, and a starting node never has to choose between two logs (see [6.2] in docs/internals/rules.md).
+// the switch, and a starting node never has to choose between two logs (see [6.2] in internal/rules.md).
 //
 // Generation 0 is DIR/log and DIR/state. Generation n > 0 has both in DIR/gen-%08x.
 

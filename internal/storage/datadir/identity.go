@@ -22,7 +22,7 @@ type Identity struct {
 	// Node is the node's Raft ID.
 	Node uint64
 	// Timeline counts the cluster's restores and forced recoveries, starting at 0. Transaction IDs include it,
-	// so that they are never reused (rule C1 in docs/internals/rules.md).
+	// so that they are never reused (rule C1 in internal/rules.md).
 	Timeline uint16
 	// SafetyOff is true if the directory's log is never synced.
 	SafetyOff bool

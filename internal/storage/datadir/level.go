@@ -10,7 +10,7 @@ import (
 
 // levelName is the file that holds the feature level, which is the version of the cluster's replicated
 // behaviour. The state holds the level too, but this file lets a binary that does not know the level refuse the
-// directory without opening the state (see [7.1] in docs/internals/rules.md).
+// directory without opening the state (see [7.1] in internal/rules.md).
 const levelName = "LEVEL"
 
 // SetLevel atomically and durably stores the state's feature level, and the version of the binary that raised

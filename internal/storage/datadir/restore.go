@@ -38,7 +38,7 @@ type RestoreOptions struct {
 
 // Restore creates a data directory from a backup. The directory gets the backup's state, and an empty log that
 // starts after it. Its timeline, the count of restores, is one higher than the backup's, so that no transaction
-// ID is reused (rule C1 in docs/internals/rules.md). It gets no cluster ID; the restored nodes agree on a new
+// ID is reused (rule C1 in internal/rules.md). It gets no cluster ID; the restored nodes agree on a new
 // one, as the nodes of a new cluster do.
 //
 // For each of the manifest's files, in order, the caller passes the contents to Write and then calls Done.

@@ -9,7 +9,7 @@ import (
 )
 
 // skipName is the file that lists the log entries that this node skips instead of applying. An operator adds an
-// entry that crashes the state machine (see [4.4] in docs/internals/rules.md).
+// entry that crashes the state machine (see [4.4] in internal/rules.md).
 const skipName = "SKIP"
 
 // Skip identifies an entry to skip. It includes the term, because only index and term together identify the

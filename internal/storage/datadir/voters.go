@@ -19,7 +19,7 @@ const votersName = "VOTERS"
 
 // BirthID returns an ID derived from the random key that was chosen when the directory was created. It
 // distinguishes the directory from an emptied one at the same path, whose node has forgotten its votes and must
-// not use its old node ID (see [8.2] in docs/internals/rules.md).
+// not use its old node ID (see [8.2] in internal/rules.md).
 func (d *Dir) BirthID() (birth [16]byte) {
 	var b [16]byte
 	copy(b[:], "birth of")

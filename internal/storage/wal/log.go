@@ -229,7 +229,7 @@ func (l *Log) checkAppend(a Append) {
 
 // syncError marks a failure after which the contents of the disk are unknown, such as a failed sync. It is
 // never retried, even if its cause is a full disk, because a second sync can succeed without writing the data
-// (rule C14 in docs/internals/rules.md).
+// (rule C14 in internal/rules.md).
 type syncError struct{ error }
 
 // Unwrap returns the cause.

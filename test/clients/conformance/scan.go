@@ -52,7 +52,7 @@ func guaranteeRows(root string) ([]row, error) {
 // comments list it.
 func conformanceRows(root string) ([]row, error) {
 	rows, err := readRows(root + "/test/clients/conformance/conformance.md")
-	rules, rulesErr := readRows(root + "/docs/internals/rules.md")
+	rules, rulesErr := readRows(root + "/internal/rules.md")
 	if err := errors.Join(err, rulesErr); err != nil {
 		return nil, err
 	}

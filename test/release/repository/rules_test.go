@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	ruleIndex        = "docs/internals/rules.md"
+	ruleIndex        = "internal/rules.md"
 	faultCatalogue   = "test/guarantees/faults/faults.md"
 	conformanceTable = "test/clients/conformance/conformance.md"
 )
