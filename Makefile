@@ -11,7 +11,7 @@ These need only Go:
   demo                run 60 s of transactions under kill -9, and check the results
   quick               run the unit tests, and those of delivery, faults, the simulator and the Go client
   sim                 simulate SEEDS clusters under faults; SEEDS=1 SEED=N prints one run
-  generate-reference  regenerate docs/openapi.json and the tables in docs/reference
+  generate-reference  regenerate docs/openapi.json, the admin client and the tables in docs/reference
   list-scenarios      print the tables of the worker scenarios and the database scenarios
   deb                 build the Debian package for this machine, in dist/
   image               build the container image for this machine or GOARCH, in dist/

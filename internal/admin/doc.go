@@ -2,9 +2,9 @@
 // but knows nothing about Raft or storage. The API's types and its client are in package adminapi.
 //
 // One table (operations.go) lists every operation with the permission that it needs. The routes, the access
-// checks, the audit log and the OpenAPI document (docs/openapi.json) are all derived from it, so none of them
-// can miss an operation. docs/reference/admin-api.md describes the conventions of the API. The web console
-// (package console) is served on the same listener, and logs in with a session (session.go).
+// checks, the audit log, the client's requests and the OpenAPI document (docs/openapi.json) are all derived from it, so
+// none of them can miss an operation. docs/reference/admin-api.md describes the conventions of the API. The web
+// console (package console) is served on the same listener, and logs in with a session (session.go).
 //
 // The server keeps these invariants:
 //   - Without TLS it listens only on loopback. It refuses a Host header that is not loopback, which defeats DNS

@@ -45,7 +45,7 @@ func TestListsAreFilteredSortedAndPaged(t *testing.T) {
 	}
 }
 
-var rewrite = flag.Bool("rewrite", false, "regenerate docs/openapi.json")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/openapi.json and the functions of package adminapi")
 
 // The document is committed so that any change to the API or its permissions appears in code review.
 func TestOpenAPIIsCommitted(t *testing.T) {

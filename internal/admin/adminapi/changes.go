@@ -217,7 +217,7 @@ func DrainNode(body OverBody) Request[NodeService] {
 	return request[NodeService](http.MethodPost, Path("node", "drain"), body)
 }
 
-// Undrain is POST /api/v1/node/undrain. Undrain this node.
+// Undrain is POST /api/v1/node/undrain. Undrain this node, or another.
 func Undrain() Request[NodeService] {
 	return request[NodeService](http.MethodPost, Path("node", "undrain"), nil)
 }
