@@ -130,7 +130,9 @@ func (a *api) listRoles(w http.ResponseWriter, r *http.Request) error {
 			return rolesOf(v, names), total
 		},
 		show: func(x *state.AccessInfo) (adminapi.Role, string) {
-			return adminapi.Role{Name: x.Subject.Name, Builtin: x.Revision == 0, Access: adminapi.ShowAccess(&x.Access)}, toCluster
+			return adminapi.Role{
+				Name: x.Subject.Name, Builtin: x.Revision == 0, Access: adminapi.ShowAccess(&x.Access),
+			}, toCluster
 		},
 	}.write(a, w, r)
 }

@@ -54,7 +54,9 @@ type peerSocket struct {
 const EventsList = "events"
 
 func showEvents(node uint64, all []events.Event) activity {
-	return activity{Events: showAll(all, func(e *events.Event) adminapi.NodeEvent { return adminapi.NodeEvent{Node: node, Event: *e} })}
+	return activity{
+		Events: showAll(all, func(e *events.Event) adminapi.NodeEvent { return adminapi.NodeEvent{Node: node, Event: *e} }),
+	}
 }
 
 // EncodeEvents returns a node's response to another node's [Config.PeerActivity] for [EventsList].
@@ -63,7 +65,9 @@ func EncodeEvents(node uint64, all []events.Event) []byte { return encode(showEv
 // showActivity converts the list with the given key: connections, sessions, links or transactions.
 func showActivity(node uint64, all gateway.Activity, key string) (x activity) {
 	owner := func(o gateway.Owner) adminapi.Owner {
-		return adminapi.Owner{Connection: showID(o.Conn), User: o.Principal, Client: o.ContainerID, Session: o.Channel, Node: node}
+		return adminapi.Owner{
+			Connection: showID(o.Conn), User: o.Principal, Client: o.ContainerID, Session: o.Channel, Node: node,
+		}
 	}
 	switch key {
 	case connectionsList:
@@ -184,7 +188,9 @@ func (a *api) askMembers(
 	missing = []adminapi.Unreachable{}
 	for i, x := range parts {
 		if errs[i] != nil {
-			missing = append(missing, adminapi.Unreachable{Node: uint64(members[i].ID), Name: members[i].Name, Error: errs[i].Error()})
+			missing = append(missing, adminapi.Unreachable{
+				Node: uint64(members[i].ID), Name: members[i].Name, Error: errs[i].Error(),
+			})
 			continue
 		}
 		for j := range x.Events {

@@ -156,7 +156,8 @@ func TestRoutesReturnTheRightStatusAndProposeTheRightCommand(t *testing.T) {
 		{name: "excluded", method: "GET", path: "/readyz?exclude=replica", node: fakeNode{ready: errors.New("no leader")}, code: 200},
 		{name: "no leader", method: "GET", path: "/readyz/leader", code: 503, detail: "isn't the leader"},
 		{
-			name: "starting", method: "GET", path: "/startupz", node: fakeNode{status: adminapi.Status{Role: "starting"}}, code: 503,
+			name: "starting", method: "GET", path: "/startupz", node: fakeNode{status: adminapi.Status{Role: "starting"}},
+			code:   503,
 			detail: "starting",
 		},
 		{

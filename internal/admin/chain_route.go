@@ -216,7 +216,9 @@ func (s *chainSearch) readmit() error {
 	}
 	lost := func(g command.Grant) bool { return !now.permit.Includes(command.Level, g) }
 	if slices.ContainsFunc(callerOf(s.request).permit.Grants, lost) {
-		return &adminapi.StatusError{Code: http.StatusConflict, Text: "your permissions have changed during the search; repeat it"}
+		return &adminapi.StatusError{
+			Code: http.StatusConflict, Text: "your permissions have changed during the search; repeat it",
+		}
 	}
 	return nil
 }

@@ -22,7 +22,9 @@ type Members interface {
 	// Token creates a join token that is valid once, within lifetime. If replace is not 0, that member is
 	// removed once the new node has caught up. The error is ErrNoJoining or ErrListOfOne if no node may join.
 	// site is as in command.TokenPut.
-	Token(ctx context.Context, lifetime time.Duration, replace uint64, site string) (adminapi.JoinToken, command.Effect, error)
+	Token(
+		ctx context.Context, lifetime time.Duration, replace uint64, site string,
+	) (adminapi.JoinToken, command.Effect, error)
 	// Remove starts the removal of members, all in one configuration change.
 	Remove(ctx context.Context, nodes []uint64) (command.Effect, error)
 }
@@ -66,7 +68,8 @@ func (a *api) showService(w http.ResponseWriter, _ *http.Request) error {
 	return writeJSON(w, http.StatusOK, a.Service.Service())
 }
 
-// UndrainQuery is the name under which one node tells another to undrain. The answer is a [adminapi.NodeService] as JSON.
+// UndrainQuery is the name under which one node tells another to undrain. The answer is an
+// [adminapi.NodeService] as JSON.
 const UndrainQuery = "undrain"
 
 func (a *api) undrain(w http.ResponseWriter, r *http.Request) error {
@@ -138,7 +141,7 @@ func (a *api) removeMembers(w http.ResponseWriter, r *http.Request) error {
 	if err := failureOf(eff, err, adviseCheck); err != nil {
 		return err
 	}
-	return writeJSON(w, http.StatusOK, map[string]any{"leaving": want.Nodes})
+	return writeJSON(w, http.StatusOK, adminapi.Leaving{"leaving": want.Nodes})
 }
 
 func (a *api) transfer(w http.ResponseWriter, r *http.Request) error {
@@ -160,7 +163,7 @@ func (a *api) moveLeadership(w http.ResponseWriter, r *http.Request, to uint64) 
 	case err != nil:
 		return unavailable(fmt.Errorf("moving leadership: %w", err))
 	default:
-		return writeJSON(w, http.StatusOK, map[string]any{"leader": a.Node.Status().Leader})
+		return writeJSON(w, http.StatusOK, adminapi.Leader{"leader": a.Node.Status().Leader})
 	}
 }
 

@@ -76,7 +76,9 @@ func (f *fakeCluster) do(t *testing.T, method, path, body string) (int, map[stri
 		r.Header.Set("Content-Type", "application/json")
 	}
 	w := httptest.NewRecorder()
-	Handler(Config{Dev: true, Node: &fakeNode{status: adminapi.Status{Leader: 2}}, Members: f, Leadership: f, Service: f}).ServeHTTP(w, r)
+	Handler(Config{
+		Dev: true, Node: &fakeNode{status: adminapi.Status{Leader: 2}}, Members: f, Leadership: f, Service: f,
+	}).ServeHTTP(w, r)
 	answer := map[string]any{}
 	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
 		t.Fatalf("%s %s: %d: body %q: %v", method, path, w.Code, w.Body, err)

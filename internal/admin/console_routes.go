@@ -32,7 +32,8 @@ func consoleOperations() []operation {
 			viewer, (*api).listClusterActivity, nil, clusterList{"events", adminapi.NodeEvent{}}, ""),
 
 		op("listMessagePreviews", "GET /api/v1/queues/{name}/previews", "Browse a page of messages, each summarized as text",
-			browse, listPreviews, nil, adminapi.Previews{}, "incarnation after selector page-size since until newest-first subscription"),
+			browse, listPreviews, nil, adminapi.Previews{},
+			"incarnation after selector page-size since until newest-first subscription"),
 		op("getMessagePreview", "GET /api/v1/queues/{name}/previews/{id}",
 			"Read the message at position id, with a part of its body",
 			browse, showMessage, nil, adminapi.MessageDetail{}, "incarnation body-offset body-length subscription"),

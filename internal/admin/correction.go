@@ -24,16 +24,17 @@ func (a *api) encodeCorrection(r *http.Request, at state.RetryPlace, body []byte
 	if len(body) == 0 || len(body) > limit {
 		return nil, badRequest(fmt.Errorf("the new body is %d bytes; want 1 to %d", len(body), limit))
 	}
-	err = a.withMessageAt(r, sliceQuery{subscription: at.Subscription}, at.Position, func(_ uint64, m *adminapi.Message) error {
-		old, err := message.ParseSections(m.Encoded, message.Limits{})
-		if err == nil {
-			section, err = encodeLike(&old, body)
-		}
-		if err != nil {
-			return badRequest(fmt.Errorf("message %d was not corrected: %w", at.Position, err))
-		}
-		return nil
-	})
+	err = a.withMessageAt(r, sliceQuery{subscription: at.Subscription}, at.Position,
+		func(_ uint64, m *adminapi.Message) error {
+			old, err := message.ParseSections(m.Encoded, message.Limits{})
+			if err == nil {
+				section, err = encodeLike(&old, body)
+			}
+			if err != nil {
+				return badRequest(fmt.Errorf("message %d was not corrected: %w", at.Position, err))
+			}
+			return nil
+		})
 	return section, err
 }
 

@@ -29,7 +29,8 @@ func diagnosisOperations() []operation {
 			view, diagnosing(diagnosis.why), nil, adminapi.Explanation{}, "kind"),
 		op("explainDeadLetters", "GET /api/v1/queues/{name}/dead-letters",
 			"Count dead letters by source queue, reason and description",
-			named(command.PermBrowse), diagnosing(diagnosis.deadLetters), nil, adminapi.DeadLetters{}, "selector max-messages after"),
+			named(command.PermBrowse), diagnosing(diagnosis.deadLetters), nil, adminapi.DeadLetters{},
+			"selector max-messages after"),
 		op("previewUserRemoval", "GET /api/v1/users/{name}/removal",
 			"Show what a user owns, and whether it is the last administrator",
 			viewer, diagnosing(diagnosis.userRemoval), nil, adminapi.UserRemoval{}, ""),
@@ -117,7 +118,9 @@ func (d diagnosis) trace(ctx context.Context) (any, error) {
 }
 
 func (d diagnosis) check(ctx context.Context) (any, error) {
-	c := adminapi.Check{Name: path.Base(d.request.Pattern), Days: adminapi.DefaultCertDays, MinFree: adminapi.DefaultMinFree}
+	c := adminapi.Check{
+		Name: path.Base(d.request.Pattern), Days: adminapi.DefaultCertDays, MinFree: adminapi.DefaultMinFree,
+	}
 	if err := cmp.Or(
 		parameter(d.query, "days", input.Number, &c.Days),
 		parameter(d.query, "min-free", input.Number, &c.MinFree),

@@ -15,7 +15,9 @@ func (a *api) showDuplicates(w http.ResponseWriter, r *http.Request) error {
 	notFound := fmt.Errorf("there is no address %.300q, and no duplicate ids are stored under that name", name)
 	return writeFound(a, w, r, notFound, func(v *state.View) (adminapi.DuplicateIDs, bool) {
 		info, ok := v.Duplicates(name)
-		x := adminapi.DuplicateIDs{Address: name, IDs: info.IDs, MaxIDs: info.Most, RetentionMS: info.Retention, OnDuplicate: "skip"}
+		x := adminapi.DuplicateIDs{
+			Address: name, IDs: info.IDs, MaxIDs: info.Most, RetentionMS: info.Retention, OnDuplicate: "skip",
+		}
 		if info.Refuses {
 			x.OnDuplicate = "reject"
 		}

@@ -80,7 +80,8 @@ func TestConditionsProposeNothingThatTheLastReleaseCannotRead(t *testing.T) {
 	b.wantStatus(http.StatusOK, http.MethodDelete, atMost(adminapi.Path("queues", "s"), 0), nil)
 	b.header = http.Header{"If-None-Match": {"*"}}
 	b.wantStatus(http.StatusCreated, http.MethodPut, adminapi.Path("policies", "x"), adminapi.Settings{"max-messages": 3})
-	b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, adminapi.Path("policies", "x"), adminapi.Settings{"max-messages": 3})
+	b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, adminapi.Path("policies", "x"),
+		adminapi.Settings{"max-messages": 3})
 	b.wantStatus(http.StatusCreated, http.MethodPut, adminapi.Path("routes", "x"), adminapi.RouteSpec{From: "q", To: "r"})
 }
 
@@ -92,14 +93,17 @@ func TestStraySpacesAreRefusedUnlessTheyAreStored(t *testing.T) {
 	}, &command.AccessPut{Subject: command.Subject{Name: "old ", Role: true}},
 		&command.SubscriptionCreate{Topic: "t", Name: "old ", User: "team", Shared: true})
 	b.must(&command.QueueCreate{Name: "a client's "})
-	b.wantStatus(http.StatusCreated, http.MethodPut, adminapi.Path("policies", "a client's "), adminapi.Settings{"max-messages": 3})
+	b.wantStatus(http.StatusCreated, http.MethodPut, adminapi.Path("policies", "a client's "),
+		adminapi.Settings{"max-messages": 3})
 	b.wantStatus(http.StatusBadRequest, http.MethodPut, adminapi.Path("users", "new "), object{"password": nil})
 	for name, status := range map[string]int{"old ": http.StatusOK, " new": http.StatusBadRequest} {
 		b.wantStatus(status, http.MethodPut, adminapi.Path("queues", name), nil)
 		b.wantStatus(status, http.MethodPut, adminapi.Path("policies", name), adminapi.Settings{"max-messages": 3})
-		b.wantStatus(status, http.MethodPut, adminapi.Path("roles", "shop"), object{"grants": object{name: []string{"view"}}})
+		b.wantStatus(status, http.MethodPut, adminapi.Path("roles", "shop"),
+			object{"grants": object{name: []string{"view"}}})
 		b.wantStatus(status, http.MethodPut, adminapi.Path("roles", name), object{})
-		b.wantStatus(status, http.MethodPost, adminapi.Path("queues", "t", "subscriptions"), adminapi.NewSubscription{Name: name})
+		b.wantStatus(status, http.MethodPost, adminapi.Path("queues", "t", "subscriptions"),
+			adminapi.NewSubscription{Name: name})
 	}
 }
 

@@ -23,7 +23,8 @@ func TestInProcessRequestsCarryTheCredentialsAndSurviveAnAbort(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}))
 	seen := 0
-	_, err := client.Browse(t.Context(), adminapi.Browse{Queue: "q"}, func(*adminapi.Message) error { seen++; return nil })
+	_,
+		err := client.Browse(t.Context(), adminapi.Browse{Queue: "q"}, func(*adminapi.Message) error { seen++; return nil })
 	if seen != 1 || err == nil || adminapi.StatusOf(err) != 0 {
 		t.Errorf("read %d messages, then %v; want one message and then a broken stream", seen, err)
 	}

@@ -44,8 +44,10 @@ func TestNewHolderOfANameGetsNoRecordsOfTheOldAddress(t *testing.T) {
 		t.Helper()
 		plants := x.recorded(name)
 		for way, read := range map[string]func(){
-			"browse": func() { x.request(http.MethodGet, adminapi.Path("queues", command.HistoryName(name), "messages"), nil) },
-			"trace":  func() { x.trace("^" + regexp.QuoteMeta(name) + "$") },
+			"browse": func() {
+				x.request(http.MethodGet, adminapi.Path("queues", command.HistoryName(name), "messages"), nil)
+			},
+			"trace": func() { x.trace("^" + regexp.QuoteMeta(name) + "$") },
 		} {
 			x.seen = nil
 			read()
@@ -106,7 +108,9 @@ func (x *isolation) erase(address, way string) (status int, answer string) {
 	case "purge":
 		return x.request(http.MethodPost, route, nil)
 	case "move":
-		return x.request(http.MethodPost, route, adminapi.Move{Incarnation: uint64(h.Incarnation), Positions: []uint64{h.First}})
+		return x.request(http.MethodPost, route, adminapi.Move{
+			Incarnation: uint64(h.Incarnation), Positions: []uint64{h.First},
+		})
 	case "history":
 		return x.request(http.MethodPut, adminapi.Path("policies", address), adminapi.Settings{way: 0})
 	}
@@ -151,7 +155,8 @@ func (x *isolation) tryHistory(address string) (fault string) {
 	x.receive(name)
 	x.try("forbidden", http.MethodPost, adminapi.Path("queues", name, "move"), away)
 	x.try("forbidden", http.MethodPost, adminapi.Path("queues", name, "move")+"?consumed=true", first)
-	x.try("forbidden", http.MethodPost, adminapi.Path("queues", name, "messages"), adminapi.Send{Encoded: []byte("\x00\x53\x77\x40")})
+	x.try("forbidden", http.MethodPost, adminapi.Path("queues", name, "messages"),
+		adminapi.Send{Encoded: []byte("\x00\x53\x77\x40")})
 	x.try("forbidden", http.MethodPut, adminapi.Path("routes", "out"), adminapi.RouteSpec{From: name, To: away.To})
 	x.try("forbidden", http.MethodPut, adminapi.Path("routes", "in"), adminapi.RouteSpec{From: away.To, To: name})
 	if x.done["forbidden"] > 0 || x.Machine.History(address) != before {

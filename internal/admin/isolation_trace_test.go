@@ -21,7 +21,8 @@ const plantCorrelation = "plant"
 // trace searches as the user. The answer may name only addresses that the user may view or browse. The caller checks
 // the messages, which watchingCodec has added to what the user has seen.
 func (x *isolation) trace(in string) {
-	path := fmt.Sprint(adminapi.Path("trace", "chain"), "?message-id=", plantCorrelation, "&max-steps=", adminapi.MaxChainSteps,
+	path := fmt.Sprint(adminapi.Path("trace", "chain"), "?message-id=", plantCorrelation, "&max-steps=",
+		adminapi.MaxChainSteps,
 		"&in=", url.QueryEscape(in))
 	status, answer := x.request(http.MethodGet, path, nil)
 	if status == http.StatusForbidden {

@@ -80,7 +80,9 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 			return a.explainMove(r, &batch, err)
 		}
 		moved := command.DetailOf[command.Moved](e)
-		done = adminapi.Moved{Messages: done.Messages + moved.Kept, Displaced: done.Displaced + moved.Displaced, Full: e.Pending}
+		done = adminapi.Moved{
+			Messages: done.Messages + moved.Kept, Displaced: done.Displaced + moved.Displaced, Full: e.Pending,
+		}
 		if done.Full {
 			break
 		}

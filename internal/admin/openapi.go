@@ -123,7 +123,9 @@ func (s schemas) operation(op *operation, requests schemas) object {
 		answer = content(adminapi.JSONType, s.page(listOf(out), object{"reasons": s.of(reflect.TypeFor[[]string]())}))
 	case clusterList:
 		query += paging
-		answer = content(adminapi.JSONType, s.page(listOf(out), object{"unreachable": s.of(reflect.TypeFor[[]adminapi.Unreachable]())}))
+		answer = content(adminapi.JSONType, s.page(listOf(out), object{
+			"unreachable": s.of(reflect.TypeFor[[]adminapi.Unreachable]()),
+		}))
 	default:
 		answer = content(adminapi.JSONType, s.of(reflect.TypeOf(out)))
 	}

@@ -128,9 +128,11 @@ func assess(o *adminapi.Overview, notReady error) (health, summary string) {
 		return adminapi.HealthCritical, fmt.Sprintf("This node reaches only %d of %d voting nodes, which is no majority: "+
 			"it cannot send or deliver messages.", serving, voters)
 	case notReady != nil && o.Status.Leader == 0 && o.Status.Recovering == "":
-		return adminapi.HealthCritical, "This node has no leader: it cannot send or deliver messages until a majority elects one."
+		return adminapi.HealthCritical,
+			"This node has no leader: it cannot send or deliver messages until a majority elects one."
 	case notReady != nil:
-		return adminapi.HealthCritical, "This node cannot serve clients: " + strings.TrimPrefix(notReady.Error(), "oncemq: ") + "."
+		return adminapi.HealthCritical,
+			"This node cannot serve clients: " + strings.TrimPrefix(notReady.Error(), "oncemq: ") + "."
 	case len(down) > 0:
 		return adminapi.HealthWarning, fmt.Sprintf("%s %s down; the cluster still has a majority and serves clients.",
 			strings.Join(down, " and "), map[bool]string{true: "is", false: "are"}[len(down) == 1])
@@ -143,17 +145,21 @@ func assess(o *adminapi.Overview, notReady error) (health, summary string) {
 	case o.Attention == 1 && o.Refused == 0:
 		return adminapi.HealthWarning, "The cluster serves clients, but a queue or topic needs attention."
 	case o.Attention > 0:
-		return adminapi.HealthWarning, fmt.Sprintf("The cluster serves clients, but %d problems with queues or topics need attention.",
-			o.Attention+o.Refused)
+		return adminapi.HealthWarning,
+			fmt.Sprintf("The cluster serves clients, but %d problems with queues or topics need attention.",
+				o.Attention+o.Refused)
 	case o.Refused > 0:
 		return adminapi.HealthWarning, "The cluster is up, but it keeps refusing some clients or their messages."
 	case o.Status.Safety == "off":
-		return adminapi.HealthWarning, "Safety is off: the cluster confirms messages before they are replicated, and can lose them."
+		return adminapi.HealthWarning,
+			"Safety is off: the cluster confirms messages before they are replicated, and can lose them."
 	case len(o.SuspendedRoutes) == 1:
-		return adminapi.HealthWarning, "Route " + o.SuspendedRoutes[0] + " is suspended, because its owner lacks a permission."
+		return adminapi.HealthWarning,
+			"Route " + o.SuspendedRoutes[0] + " is suspended, because its owner lacks a permission."
 	case len(o.SuspendedRoutes) > 1:
-		return adminapi.HealthWarning, fmt.Sprintf("Route %s and %d more are suspended, because their owners lack permissions.",
-			o.SuspendedRoutes[0], len(o.SuspendedRoutes)-1)
+		return adminapi.HealthWarning,
+			fmt.Sprintf("Route %s and %d more are suspended, because their owners lack permissions.",
+				o.SuspendedRoutes[0], len(o.SuspendedRoutes)-1)
 	case o.Totals.InDoubt == 1:
 		return adminapi.HealthWarning, "A prepared transaction has waited over a minute for a decision."
 	case o.Totals.InDoubt > 1:

@@ -24,7 +24,9 @@ func TestTheSummaryNamesTheWorstProblem(t *testing.T) {
 	}{
 		{adminapi.Overview{Nodes: all}, nil, adminapi.HealthOK, "All 3 nodes are up"},
 		{adminapi.Overview{Nodes: nodes(true)}, nil, adminapi.HealthOK, "single node"},
-		{adminapi.Overview{Nodes: all, Totals: adminapi.Totals{InDoubt: 2}}, nil, adminapi.HealthWarning, "2 prepared transactions"},
+		{adminapi.Overview{
+			Nodes: all, Totals: adminapi.Totals{InDoubt: 2},
+		}, nil, adminapi.HealthWarning, "2 prepared transactions"},
 		{adminapi.Overview{Nodes: all, Status: alarm}, nil, adminapi.HealthWarning, "the disk is full"},
 		{adminapi.Overview{Nodes: nodes(true, false, true), Status: alarm}, nil, adminapi.HealthWarning, "node 2 is down"},
 		{adminapi.Overview{Nodes: all}, lagging, adminapi.HealthCritical, "has no leader"},

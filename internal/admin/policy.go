@@ -14,7 +14,9 @@ import (
 )
 
 func showPolicy(p *state.PolicyInfo) (shown adminapi.Policy, pattern string) {
-	return adminapi.Policy{Pattern: p.Pattern, Settings: adminapi.ShowSettings(p.Values), Changed: apivalue.Time(p.Changed)}, p.Pattern
+	return adminapi.Policy{
+		Pattern: p.Pattern, Settings: adminapi.ShowSettings(p.Values), Changed: apivalue.Time(p.Changed),
+	}, p.Pattern
 }
 
 func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) error {
@@ -42,7 +44,9 @@ func (a *api) policyOf(w http.ResponseWriter, r *http.Request) error {
 	name := r.PathValue("name")
 	return listVisible(a, w, r, "settings", "", func(v *state.View, _ int64) []state.Origin { return v.PolicyOf(name) },
 		func(x *state.Origin) (adminapi.Origin, string) {
-			return adminapi.Origin{Setting: x.Setting.Info().Name, Value: adminapi.ShowSetting(&x.PolicyValue), Pattern: x.Pattern}, name
+			return adminapi.Origin{
+				Setting: x.Setting.Info().Name, Value: adminapi.ShowSetting(&x.PolicyValue), Pattern: x.Pattern,
+			}, name
 		})
 }
 
@@ -78,7 +82,8 @@ func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	saved := adminapi.Policy{Pattern: pattern, Settings: adminapi.ShowSettings(values)}
-	saved.Warnings = append(adminapi.PatternWarnings(pattern), adminapi.RetryWarnings(saved, visiblePolicies(r, stored))...)
+	saved.Warnings = append(adminapi.PatternWarnings(pattern),
+		adminapi.RetryWarnings(saved, visiblePolicies(r, stored))...)
 	return writeJSON(w, putStatus(e.Existed), saved)
 }
 

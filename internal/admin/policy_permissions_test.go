@@ -106,7 +106,8 @@ func TestSubscriptionExpiryNeedsThePermissionToDelete(t *testing.T) {
 		command.AllPerms: http.StatusCreated, command.AllPerms &^ command.PermDelete: http.StatusForbidden,
 	} {
 		b := newBroker(t, command.Level8, command.Grant{Pattern: "sales.#", Perms: perms})
-		status, answer := b.request(http.MethodPut, adminapi.Path("policies", "sales.#"), assignments(t, "subscription-expiry=7d"))
+		status, answer := b.request(http.MethodPut, adminapi.Path("policies", "sales.#"),
+			assignments(t, "subscription-expiry=7d"))
 		if status != want {
 			t.Errorf("with %v: %d %s", perms, status, answer)
 		}

@@ -48,5 +48,7 @@ func previewPolicy(a *api, w http.ResponseWriter, r *http.Request) error {
 	queues := slices.DeleteFunc(append(showAll(now.queues, showQueue), histories...), func(q adminapi.Queue) bool {
 		return q.Depth == 0 || !callerOf(r).canView(q.Name)
 	})
-	return writeJSON(w, http.StatusOK, adminapi.PolicyPreview{Settings: settings, Risk: adminapi.RiskOf(queues, before, after)})
+	return writeJSON(w, http.StatusOK, adminapi.PolicyPreview{
+		Settings: settings, Risk: adminapi.RiskOf(queues, before, after),
+	})
 }

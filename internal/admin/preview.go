@@ -124,7 +124,9 @@ func (a *api) withMessageAt(
 
 // messageAt returns a slice whose only message is at the position.
 func (q sliceQuery) messageAt(v *state.View, queue string, position uint64) (listedSlice, bool) {
-	from := sliceQuery{incarnation: q.incarnation, reader: q.reader, subscription: q.subscription, after: adminapi.Before(position)}
+	from := sliceQuery{
+		incarnation: q.incarnation, reader: q.reader, subscription: q.subscription, after: adminapi.Before(position),
+	}
 	s, _ := from.read(v, queue)
 	s.messages = slices.DeleteFunc(s.messages, func(x listedMessage) bool { return x.Position != position })
 	return s, len(s.messages) == 1

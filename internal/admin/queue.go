@@ -101,7 +101,9 @@ func (a *api) createQueue(w http.ResponseWriter, r *http.Request) error {
 	if !e.Existed {
 		a.logQueueChange(name, "made")
 	}
-	return writeJSON(w, putStatus(e.Existed), adminapi.Done{Name: name, Existed: e.Existed, MadePermanent: e.MadePermanent})
+	return writeJSON(w, putStatus(e.Existed), adminapi.Done{
+		Name: name, Existed: e.Existed, MadePermanent: e.MadePermanent,
+	})
 }
 
 func (a *api) logQueueChange(queue, what string) {

@@ -39,7 +39,9 @@ func badRequest(err error) error { return withStatus(http.StatusBadRequest, err)
 func unavailable(err error) error { return withStatus(http.StatusServiceUnavailable, err) }
 
 func writeError(w http.ResponseWriter, code int, err error) {
-	writeAs(w, code, adminapi.ProblemType, encode(adminapi.Problem{Title: http.StatusText(code), Status: code, Detail: err.Error()}))
+	writeAs(w, code, adminapi.ProblemType, encode(adminapi.Problem{
+		Title: http.StatusText(code), Status: code, Detail: err.Error(),
+	}))
 }
 
 // putStatus returns the status of a successful PUT.

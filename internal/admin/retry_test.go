@@ -47,7 +47,8 @@ func TestDeadLetteringARetryNeedsManageAndConsume(t *testing.T) {
 		command.PermManage | command.PermConsume: http.StatusOK,
 	} {
 		b := brokerWithRetry(t, perms)
-		status, answer := b.request(http.MethodPost, "/api/v1/queues/q/retries", adminapi.RetryNow{ID: "1", DeadLetter: true})
+		status,
+			answer := b.request(http.MethodPost, "/api/v1/queues/q/retries", adminapi.RetryNow{ID: "1", DeadLetter: true})
 		if status != want {
 			t.Errorf("with %q, the answer is %d: %s", perms, status, answer)
 		}

@@ -157,7 +157,8 @@ func (a *api) createWithRoutes(r *http.Request, c *command.QueueCreate) (command
 	e, err := a.RequestTogether(r.Context(), all...)
 	for _, put := range puts { // the request's own path does not name them
 		a.Logger.Info("admin API request", "event", "audit.request", "user", callerOf(r).name, "peer", r.RemoteAddr,
-			"source", callerOf(r).source(), "method", r.Method, "path", adminapi.Path("routes", put.Route.Name), "with", c.Name)
+			"source", callerOf(r).source(), "method", r.Method, "path", adminapi.Path("routes", put.Route.Name), "with",
+			c.Name)
 	}
 	return e, failureOf(e, err, adviseRetry)
 }

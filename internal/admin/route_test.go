@@ -29,8 +29,12 @@ func TestRouteChangesStayWithinTheAuthorsRights(t *testing.T) {
 	}{
 		{http.MethodPut, "new", adminapi.RouteSpec{From: "readable", To: "own.b"}, http.StatusForbidden},
 		{http.MethodPut, "new", adminapi.RouteSpec{From: "own.a", To: "foreign", Copy: true}, http.StatusForbidden},
-		{http.MethodPut, "new", adminapi.RouteSpec{From: "own.a", To: "own.b"}, http.StatusCreated}, // audit still gets its copies
-		{http.MethodPut, "new", adminapi.RouteSpec{From: "own.a", To: "readable", Copy: true, Owner: "other"}, http.StatusOK},
+		{
+			http.MethodPut, "new", adminapi.RouteSpec{From: "own.a", To: "own.b"}, http.StatusCreated,
+		}, // audit still gets its copies
+		{http.MethodPut, "new", adminapi.RouteSpec{
+			From: "own.a", To: "readable", Copy: true, Owner: "other",
+		}, http.StatusOK},
 		{http.MethodPut, "audit", adminapi.RouteSpec{From: "own.a", To: "own.b"}, http.StatusForbidden},
 		{http.MethodDelete, "audit", nil, http.StatusForbidden},
 		{http.MethodGet, "audit", nil, http.StatusOK},

@@ -44,7 +44,9 @@ func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) error {
 	if !e.Existed {
 		a.logQueueChange(c.Topic, "subscription created")
 	}
-	return writeJSON(w, putStatus(e.Existed), adminapi.CreatedSubscription{Topic: c.Topic, Name: c.Name, User: c.User, Existed: e.Existed, MadePermanent: e.MadePermanent})
+	return writeJSON(w, putStatus(e.Existed), adminapi.CreatedSubscription{
+		Topic: c.Topic, Name: c.Name, User: c.User, Existed: e.Existed, MadePermanent: e.MadePermanent,
+	})
 }
 
 // subscriber returns the owner of a new subscription, given the owner that the request names.

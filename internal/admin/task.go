@@ -13,7 +13,9 @@ import (
 // its requests through a client with the caller's credentials, and starts no further step after the time until. An
 // error is the client's, or a *StatusError.
 type Tasks interface {
-	Retry(ctx context.Context, api adminapi.Client, queue string, want adminapi.Retry, until time.Time) (adminapi.Retried, error)
+	Retry(
+		ctx context.Context, api adminapi.Client, queue string, want adminapi.Retry, until time.Time,
+	) (adminapi.Retried, error)
 	// Export returns the cluster's definitions as YAML.
 	Export(ctx context.Context, api adminapi.Client) (string, error)
 	Diff(ctx context.Context, api adminapi.Client, want adminapi.Definitions) (adminapi.Plan, error)
@@ -45,7 +47,8 @@ func running[In, Out any](run func(task, In) (Out, error)) handler {
 
 func retryDeadLetters(t task, want adminapi.Retry) (adminapi.Retried, error) {
 	if want.Limit == 0 {
-		return adminapi.Retried{}, adminapi.BadRequest(errors.New(`want a limit above 0, as in {"reason": "rejected", "limit": 100}`))
+		return adminapi.Retried{},
+			adminapi.BadRequest(errors.New(`want a limit above 0, as in {"reason": "rejected", "limit": 100}`))
 	}
 	return t.Retry(t.request.Context(), t.api, t.request.PathValue("name"), want, t.until)
 }

@@ -48,7 +48,8 @@ func usersPage(v *state.View, p state.Page, now int64) (users []adminapi.User, t
 	for _, info := range infos {
 		x, _ := v.Access(command.Subject{Name: info.Name})
 		u := adminapi.User{
-			Name: info.Name, Password: !info.Keys.None(), Changed: apivalue.Time(info.Changed), Access: adminapi.ShowAccess(&x.Access),
+			Name: info.Name, Password: !info.Keys.None(), Changed: apivalue.Time(info.Changed),
+			Access: adminapi.ShowAccess(&x.Access),
 		}
 		u.Digest, u.OldPassword = info.Keys.HasDigest(), info.Keys.Retains()
 		u.Source = sourceOf(info)
@@ -118,7 +119,9 @@ func (a *api) setPassword(w http.ResponseWriter, r *http.Request, rule command.U
 	if err := failureOf(e, err, adviseCheck); err != nil {
 		return err
 	}
-	return writeJSON(w, putStatus(rule == command.UserChange), adminapi.Done{Name: name, Existed: rule == command.UserChange})
+	return writeJSON(w, putStatus(rule == command.UserChange), adminapi.Done{
+		Name: name, Existed: rule == command.UserChange,
+	})
 }
 
 func discardOldPassword(a *api, w http.ResponseWriter, r *http.Request) error {

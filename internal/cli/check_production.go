@@ -26,7 +26,8 @@ func productionCommand() *cobra.Command {
 		"critical if the last good backup is older than `TIME`")
 	c.Flags().DurationVar(&p.MaxSync, "max-sync", 50*time.Millisecond,
 		"critical if the median of a disk's latest syncs is above `TIME`")
-	c.Flags().Uint64Var(&p.CertDays, "days", adminapi.DefaultCertDays, "critical if a certificate expires within `N` days")
+	c.Flags().Uint64Var(&p.CertDays, "days", adminapi.DefaultCertDays,
+		"critical if a certificate expires within `N` days")
 	c.Flags().StringSliceVar(&p.Skip, "skip", nil, "comma-separated `PARTS` to leave out")
 	c.PreRunE = func(*cobra.Command, []string) error {
 		for _, name := range p.Skip {

@@ -29,8 +29,12 @@ func TestRemovalWarnsIfTheRestHasNoMajority(t *testing.T) {
 		for i, state := range tc.up {
 			cl.Members = append(cl.Members, adminapi.Member{Node: uint64(i + 1), Name: "abcdef"[i : i+1], Up: state == 'u'})
 		}
-		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_ = json.NewEncoder(w).Encode(cl) // the command reports a broken answer
+		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var answer any = cl
+			if r.Method == http.MethodPost {
+				answer = adminapi.Leaving{}
+			}
+			_ = json.NewEncoder(w).Encode(answer) // the command reports a broken answer
 		}))
 		got := operator{t, api.Listener.Addr().String()}.run(exitOK, "cluster remove "+tc.remove)
 		api.Close()

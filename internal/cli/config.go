@@ -118,7 +118,7 @@ func configCommand() *cobra.Command {
 			}))
 }
 
-// settingColumns returns the columns of a table of settings. Without withOrigin, only -o wide shows where they are from.
+// settingColumns returns the columns of a table of settings. Without withOrigin, their origins need -o wide.
 func settingColumns(withOrigin bool) columns {
 	f := adminapi.FieldsOf[adminapi.Setting]()
 	if withOrigin {

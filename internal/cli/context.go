@@ -177,7 +177,8 @@ func addContext(c *call, all *contexts) (err error) {
 			t[f[0]] = value
 		}
 	}
-	if token, err := tokenIn(c.Command, t["admin-token-file"]); err == nil && len(addrs) > 1 && adminapi.IsNodeToken(token) {
+	if token,
+		err := tokenIn(c.Command, t["admin-token-file"]); err == nil && len(addrs) > 1 && adminapi.IsNodeToken(token) {
 		notice(c.ErrOrStderr(), "only one node accepts the token in %s, so this context cannot fail over; "+
 			"create a token for all nodes with \"oncemq token add\"", t["admin-token-file"])
 	}

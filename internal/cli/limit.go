@@ -26,7 +26,8 @@ Lowering a limit closes and deletes nothing.`
 func limitCommand() *cobra.Command {
 	f := adminapi.FieldsOf[adminapi.User]()
 	c := noun("limit", "Manage per-user limits and quotas"+aboutLimits,
-		lister(adminapi.ListUsers(), "List the users' limits and their current usage", columnsOf(&f.Name, &f.Limits, &f.Usage)),
+		lister(adminapi.ListUsers(), "List the users' limits and their current usage",
+			columnsOf(&f.Name, &f.Limits, &f.Usage)),
 		onCluster("set USER LIMIT=N...", "Set limits; 0 means no limit"+aboutLimits, func(c *call) error {
 			return c.editAccess(func(a *adminapi.Access) error {
 				for _, arg := range c.args[1:] {

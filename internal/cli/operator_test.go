@@ -157,7 +157,8 @@ func apiRefusesTheOtherKind(o operator, n testNode) {
 		}
 	}
 	o.wantCount("api.q", "1")
-	if err := adminapi.Call(o.Context(), n.admin, http.MethodDelete, adminapi.Path("queues", "api.q"), nil, nil); err != nil {
+	if err := adminapi.Call(o.Context(), n.admin, http.MethodDelete, adminapi.Path("queues", "api.q"), nil,
+		nil); err != nil {
 		o.Errorf("a request without a kind: %v", err)
 	}
 }

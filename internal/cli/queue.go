@@ -150,7 +150,9 @@ func why(c *call, kind string) error {
 	}
 	reasons, settings := e.Reasons, viaJSON[[]object](e.Settings)
 	f := adminapi.FieldsOf[adminapi.Explanation]()
-	answer := object{adminapi.Key(&f.Name): e.Name, adminapi.Key(&f.Reasons): reasons, adminapi.Key(&f.Settings): settings}
+	answer := object{
+		adminapi.Key(&f.Name): e.Name, adminapi.Key(&f.Reasons): reasons, adminapi.Key(&f.Settings): settings,
+	}
 	if len(e.RouteNotes) > 0 {
 		answer[adminapi.Key(&f.RouteNotes)] = e.RouteNotes
 	}

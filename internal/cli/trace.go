@@ -105,7 +105,8 @@ func (c *call) search(q adminapi.ChainQuery) (traced, error) {
 			result.Messages = append(result.Messages, step.Message)
 		}
 	}
-	slices.SortStableFunc(result.Messages, func(a, b adminapi.MessageSummary) int { return cmp.Compare(a.Queue, b.Queue) })
+	slices.SortStableFunc(result.Messages,
+		func(a, b adminapi.MessageSummary) int { return cmp.Compare(a.Queue, b.Queue) })
 	// Scripts rely on all messages being listed.
 	if format := c.text("output"); chain.MoreMatches && (format == "json" || format == "yaml") {
 		all, err := c.scanWaiting(q)

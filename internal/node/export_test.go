@@ -112,10 +112,12 @@ func TestExportAndImport(t *testing.T) {
 		t.Errorf("%d messages were exported, %d are there, or they differ", len(a), len(b))
 	}
 	var tail bytes.Buffer
-	if r, err := export.Export(ctx, api, adminapi.Browse{Queue: "to", After: r.Position}, &tail); err != nil || r.Messages > count-4 {
+	if r, err := export.Export(ctx, api, adminapi.Browse{Queue: "to", After: r.Position},
+		&tail); err != nil || r.Messages > count-4 {
 		t.Errorf("%+v, %v", r, err)
 	}
-	if _, err := export.Export(ctx, api, adminapi.Browse{Queue: "none"}, &tail); !strings.Contains(fmt.Sprint(err), "no queue") {
+	if _, err := export.Export(ctx, api, adminapi.Browse{Queue: "none"}, &tail); !strings.Contains(fmt.Sprint(err),
+		"no queue") {
 		t.Errorf("a queue that isn't there: %v", err)
 	}
 }

@@ -38,7 +38,9 @@ func (m *members) Cluster(ctx context.Context) (adminapi.Cluster, error) {
 		}
 		c.Site = v.ActiveSite()
 		for _, t := range v.Tokens() {
-			c.Tokens = append(c.Tokens, adminapi.OpenToken{Expires: time.UnixMilli(t.Expires).UTC(), Replace: uint64(t.Replace)})
+			c.Tokens = append(c.Tokens, adminapi.OpenToken{
+				Expires: time.UnixMilli(t.Expires).UTC(), Replace: uint64(t.Replace),
+			})
 		}
 		found <- c
 	})

@@ -171,7 +171,8 @@ func TestSingleNodeServesTheAdminAPI(t *testing.T) {
 		t.Errorf("queue %+v", q)
 	}
 	var status *adminapi.StatusError
-	if err := adminapi.Call(t.Context(), base, http.MethodGet, "/api/v1/queues/orders", nil, nil); !errors.As(err, &status) || status.Code != 404 {
+	if err := adminapi.Call(t.Context(), base, http.MethodGet, "/api/v1/queues/orders", nil, nil); !errors.As(err,
+		&status) || status.Code != 404 {
 		t.Errorf("a deleted queue: %v, want 404", err)
 	}
 	r.stopAndCheck(t)

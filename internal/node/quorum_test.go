@@ -27,7 +27,9 @@ func TestNodeMayStopOnlyIfAnotherVoterReachesAMajority(t *testing.T) {
 		"one gave no answer": {three, []adminapi.Resources{voter(2, 1, 3)}, false, "up to date"},
 		"older releases":     {three, []adminapi.Resources{voter(2), voter(3)}, true, "not checked"},
 		"five in a chain":    {five, []adminapi.Resources{voter(2, 3), voter(3, 2, 4), voter(4, 3), voter(5, 1)}, true, ""},
-		"five in pairs":      {five, []adminapi.Resources{voter(2, 3), voter(3, 2), voter(4, 5), voter(5, 4)}, false, "major"},
+		"five in pairs": {
+			five, []adminapi.Resources{voter(2, 3), voter(3, 2), voter(4, 5), voter(5, 4)}, false, "major",
+		},
 	} {
 		st := replica.Status{Node: 1}
 		st.Configuration.Voters = c.voters

@@ -141,7 +141,9 @@ func (s *service) Rebalance(ctx context.Context, over time.Duration) (adminapi.R
 		s.node.opts.Logger.Info("closing connections to rebalance", "event", "node.service", "connections", own,
 			"average", r.Average, "closing", r.Closing, "over", over)
 		s.begin(func(ctx context.Context) {
-			_ = s.node.moveClients(ctx, func() error { return s.node.server.Shed(ctx, r.Closing, over, adminapi.DefaultGrace) })
+			_ = s.node.moveClients(ctx, func() error {
+				return s.node.server.Shed(ctx, r.Closing, over, adminapi.DefaultGrace)
+			})
 		})
 	}
 	return r, nil

@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Check returns an *adminapi.StatusError if one of the changes needs a higher feature level, or would drop messages that
-// the file does not ask to drop. Call it before the first is applied, so that a file is not applied in part.
+// Check returns an *adminapi.StatusError if one of the changes needs a higher feature level, or would drop messages
+// that the file does not ask to drop. Call it before the first is applied, so that a file is not applied in part.
 func Check(ctx context.Context, api adminapi.Source, changes []Change) error {
 	var newest Change
 	needed := uint32(command.Level1)

@@ -18,7 +18,9 @@ func (twoQueues) Call(_ context.Context, _, _ string, _, answer any) error {
 	return json.Unmarshal([]byte(`{"queues": [{"name": "a b"}, {"name": "c"}]}`), answer)
 }
 
-func (twoQueues) Browse(_ context.Context, b adminapi.Browse, fn func(*adminapi.Message) error) (adminapi.Slice, error) {
+func (twoQueues) Browse(
+	_ context.Context, b adminapi.Browse, fn func(*adminapi.Message) error,
+) (adminapi.Slice, error) {
 	next := b.After + 1
 	return adminapi.Slice{Incarnation: 7, Next: next, More: next < 3}, fn(&adminapi.Message{Position: next})
 }
@@ -87,7 +89,8 @@ func TestChecksTellCriticalFromUnknown(t *testing.T) {
 // A node that has applied no entry yet knows no members.
 func TestClusterWithoutMembersIsCritical(t *testing.T) {
 	t.Parallel()
-	if f := (Service{}).Check(t.Context(), failing{}, adminapi.Check{Name: "cluster"}); f.Status != adminapi.CheckCritical {
+	if f := (Service{}).Check(t.Context(), failing{},
+		adminapi.Check{Name: "cluster"}); f.Status != adminapi.CheckCritical {
 		t.Errorf("%+v", f)
 	}
 }

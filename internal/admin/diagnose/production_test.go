@@ -101,7 +101,9 @@ func TestProductionCheckSaysWhatItCannotKnowWithoutFailing(t *testing.T) {
 		"not checked: restart": func(r *reports) { r.Pending = []string{"ldap-url"} },
 		"correct this first":   func(r *reports) { r.Forming = "mq3 has another cluster secret" },
 		"still needs the CA CN=old for ldap-ca": func(r *reports) {
-			r.CAs = append(r.CAs, adminapi.TrustedCA{For: "ldap-ca", Subject: "CN=old", Expires: time.Now(), MaybeUnused: true})
+			r.CAs = append(r.CAs, adminapi.TrustedCA{
+				For: "ldap-ca", Subject: "CN=old", Expires: time.Now(), MaybeUnused: true,
+			})
 		},
 	} {
 		r := goodReports()

@@ -22,7 +22,9 @@ func LevelOf(ctx context.Context, from adminapi.Source) uint32 {
 
 // haltedSteps returns the steps that free the first group or exclusive queue that waits for a failing message, if there
 // is one.
-func haltedSteps(ctx context.Context, from adminapi.Source, q *adminapi.Queue, retries []adminapi.WaitingRetry) []string {
+func haltedSteps(
+	ctx context.Context, from adminapi.Source, q *adminapi.Queue, retries []adminapi.WaitingRetry,
+) []string {
 	at := slices.IndexFunc(retries, func(r adminapi.WaitingRetry) bool { return r.HoldsGroup || r.HoldsAll })
 	if at < 0 {
 		return nil

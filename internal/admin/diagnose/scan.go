@@ -55,7 +55,9 @@ var errEnough = errors.New("enough messages")
 
 // read calls each for the messages that b selects, until each returns false. If time runs out first, next is
 // the cursor at which to continue.
-func (s *scanner) read(ctx context.Context, b adminapi.Browse, each func(*adminapi.Message) bool) (next string, err error) {
+func (s *scanner) read(
+	ctx context.Context, b adminapi.Browse, each func(*adminapi.Message) bool,
+) (next string, err error) {
 	if b.Queue == s.resume.queue {
 		b.Incarnation, b.After = s.resume.incarnation, s.resume.after
 	}
@@ -109,7 +111,9 @@ func (Service) DeadLetters(
 }
 
 // Trace implements [admin.Diagnoses]. With an error, it also returns what it had found by then.
-func (Service) Trace(ctx context.Context, from adminapi.Source, id, in string, scan adminapi.Scan) (adminapi.Trace, error) {
+func (Service) Trace(
+	ctx context.Context, from adminapi.Source, id, in string, scan adminapi.Scan,
+) (adminapi.Trace, error) {
 	result := adminapi.Trace{Messages: []adminapi.MessageSummary{}, NotSearched: []adminapi.SkippedQueue{}}
 	s, err := newScanner(from, scan)
 	if err != nil {

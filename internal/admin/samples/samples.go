@@ -153,7 +153,9 @@ func (r *Recorder) Samples(name string, last time.Duration) adminapi.History {
 	}
 	s = s.reader()
 	now := time.Now()
-	h := adminapi.History{Now: now.UnixMilli(), Step: Step.Milliseconds(), Times: []int64{}, Series: map[string][]float64{}}
+	h := adminapi.History{
+		Now: now.UnixMilli(), Step: Step.Milliseconds(), Times: []int64{}, Series: map[string][]float64{},
+	}
 	columns, before := make([][]float64, len(names)), make([]int64, len(names))
 	for i, at := range r.times {
 		copy(before, s.base)

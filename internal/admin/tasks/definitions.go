@@ -137,7 +137,9 @@ func compare(
 	if err != nil {
 		return nil, plan, &adminapi.StatusError{Code: http.StatusConflict, Text: err.Error()}
 	}
-	plan = adminapi.Plan{Changes: []adminapi.PlannedChange{}, Kept: []string{}, Risk: adminapi.Risk{Addresses: []string{}}}
+	plan = adminapi.Plan{
+		Changes: []adminapi.PlannedChange{}, Kept: []string{}, Risk: adminapi.Risk{Addresses: []string{}},
+	}
 	for _, c := range changes {
 		was, err := toYAML(c.Was)
 		to, err2 := toYAML(c.To)

@@ -18,7 +18,9 @@ type divert struct {
 }
 
 // routedKinds has the kind of address that each routing type of a divert reaches. Read only.
-var routedKinds = map[string]string{"ANYCAST": adminapi.KindQueue, "MULTICAST": adminapi.KindTopic, "PASS": "", "STRIP": ""}
+var routedKinds = map[string]string{
+	"ANYCAST": adminapi.KindQueue, "MULTICAST": adminapi.KindTopic, "PASS": "", "STRIP": "",
+}
 
 // readDiverts declares the addresses that only diverts name.
 func (rt *router) readDiverts(config *element) (all []divert) {

@@ -55,7 +55,8 @@ func (c *cluster) create(string) []string     { return strings.Split(c.URLs(c.le
 
 func (c *cluster) remove(queue string) {
 	for _, name := range []string{queue, queue + ".to"} {
-		if err := adminapi.Call(ctx, c.leader().Admin, http.MethodDelete, adminapi.Path("queues", name), nil, nil); adminapi.StatusOf(err) != http.StatusNotFound {
+		if err := adminapi.Call(ctx, c.leader().Admin, http.MethodDelete, adminapi.Path("queues", name), nil,
+			nil); adminapi.StatusOf(err) != http.StatusNotFound {
 			check(err)
 		}
 	}

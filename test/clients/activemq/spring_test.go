@@ -112,7 +112,8 @@ func closeConnectionsAtWork(t *testing.T, c *cluster.Cluster) {
 		c.Await("each thread has a consumer", func() bool {
 			var list struct{ Connections []adminapi.Connection }
 			c.Check(adminapi.Call(ctx, node.Admin, http.MethodGet, "/api/v1/connections", nil, &list))
-			listener = slices.MaxFunc(list.Connections, func(a, b adminapi.Connection) int { return a.Consumers - b.Consumers })
+			listener = slices.MaxFunc(list.Connections,
+				func(a, b adminapi.Connection) int { return a.Consumers - b.Consumers })
 			return listener.Consumers == threads
 		})
 		for n := round * batch; n < (round+1)*batch; n++ {
@@ -123,7 +124,8 @@ func closeConnectionsAtWork(t *testing.T, c *cluster.Cluster) {
 			q, _, _ := node.Queue(ctx, "receipts") // a failure counts as no progress
 			return int(q.Depth) > round*batch+threads
 		})
-		c.Check(adminapi.Call(ctx, node.Admin, http.MethodDelete, fmt.Sprint("/api/v1/connections/", listener.ID), nil, nil))
+		c.Check(adminapi.Call(ctx, node.Admin, http.MethodDelete, fmt.Sprint("/api/v1/connections/", listener.ID), nil,
+			nil))
 		node.AwaitDepth("orders", 0)
 	}
 	receipts, _, err := node.Queue(ctx, "receipts")

@@ -21,7 +21,8 @@ func check(t *testing.T, err error) {
 
 func deleteQueue(t *testing.T, queue string) {
 	t.Helper()
-	check(t, adminapi.Call(t.Context(), adminAddress, http.MethodDelete, "/api/v1/queues/"+url.PathEscape(queue), nil, nil))
+	check(t,
+		adminapi.Call(t.Context(), adminAddress, http.MethodDelete, "/api/v1/queues/"+url.PathEscape(queue), nil, nil))
 }
 
 // Row 39.

@@ -111,7 +111,8 @@ func TestUnknownAddressIsNotFoundWithoutAutoCreate(t *testing.T) {
 	s := p.begin()
 	s.refused(senderAttach(q), amqp.ErrCondNotFound)
 	s.refused(receiverAttach(q), amqp.ErrCondNotFound)
-	if err := adminapi.Call(t.Context(), adminAddress, http.MethodPut, "/api/v1/queues/"+url.PathEscape(q), nil, nil); err != nil {
+	if err := adminapi.Call(t.Context(), adminAddress, http.MethodPut, "/api/v1/queues/"+url.PathEscape(q), nil,
+		nil); err != nil {
 		t.Fatal(err)
 	}
 	l := s.sender(q)
@@ -154,7 +155,8 @@ func TestDuplicateIDsWorkInTransactions(t *testing.T) {
 
 	var d adminapi.DuplicateIDs
 	path := "/api/v1/queues/" + url.PathEscape(q) + "/duplicates"
-	if err := adminapi.Call(t.Context(), adminAddress, http.MethodGet, path+"?id=b", nil, &d); err != nil || d.IDs != 2 || d.Known == nil || !*d.Known || d.OnDuplicate != "reject" {
+	if err := adminapi.Call(t.Context(), adminAddress, http.MethodGet, path+"?id=b", nil,
+		&d); err != nil || d.IDs != 2 || d.Known == nil || !*d.Known || d.OnDuplicate != "reject" {
 		t.Fatalf("%+v: %v", d, err)
 	}
 	if err := adminapi.Call(t.Context(), adminAddress, http.MethodDelete, path, nil, nil); err != nil {

@@ -152,7 +152,8 @@ func (e *example) auditReplies(queue string) {
 
 func (e *example) setMaxFailures(n int) {
 	policy := map[string]any{"max-failures": n}
-	check(adminapi.Call(e.t.Context(), e.cluster.Leader().Admin, http.MethodPut, "/api/v1/policies/payments", policy, nil))
+	check(adminapi.Call(e.t.Context(), e.cluster.Leader().Admin, http.MethodPut, "/api/v1/policies/payments", policy,
+		nil))
 }
 
 // outlastReadOnlyDatabase checks that a read-only database counts against no payment: one failure would be too many.

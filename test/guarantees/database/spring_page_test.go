@@ -116,7 +116,8 @@ func (s pageShop) order(n int) {
 func (s pageShop) listener() (id string) {
 	s.until("the broker lists 16 consumers", func() bool {
 		var list struct{ Connections []adminapi.Connection }
-		if adminapi.Call(s.t.Context(), s.cluster.Leader().Admin, http.MethodGet, "/api/v1/connections", nil, &list) != nil {
+		if adminapi.Call(s.t.Context(), s.cluster.Leader().Admin, http.MethodGet, "/api/v1/connections", nil,
+			&list) != nil {
 			return false
 		}
 		for _, c := range list.Connections {

@@ -60,7 +60,8 @@ func TestLastResourceReportsAnOperatorsDecision(t *testing.T) {
 	xid := "oncesql:n:" + tx.ID().String()
 	check(tx.Prepare(b.ctx, oncemq.XID(xid)))
 	must(db.Exec("INSERT INTO oncemq_commits VALUES ('n', ?)", tx.ID().String()))
-	check(adminapi.Call(b.ctx, b.Nodes[0].Admin, http.MethodPost, "/api/v1/transactions/rollback?user=ANONYMOUS&xid="+xid, nil, nil))
+	check(adminapi.Call(b.ctx, b.Nodes[0].Admin, http.MethodPost, "/api/v1/transactions/rollback?user=ANONYMOUS&xid="+xid,
+		nil, nil))
 	wantError(t, r.Recover(b.ctx), oncemq.ErrHeuristic)
 }
 

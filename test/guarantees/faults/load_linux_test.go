@@ -252,7 +252,8 @@ func TestFailoverWithTenThousandQueues(t *testing.T) {
 			makers.Go(func() {
 				for q := i; q < queues && failed.Load() == nil; q += workers {
 					ctx, cancel := context.WithTimeout(sc.ctx, failover)
-					err := adminapi.Call(ctx, sc.Nodes[q%nodes].Admin, http.MethodPut, fmt.Sprintf("/api/v1/queues/many.%d", q), nil, nil)
+					err := adminapi.Call(ctx, sc.Nodes[q%nodes].Admin, http.MethodPut, fmt.Sprintf("/api/v1/queues/many.%d", q),
+						nil, nil)
 					cancel()
 					if err != nil {
 						failed.Store(&err)

@@ -126,6 +126,7 @@ func (sc *Scenario) purge(queue string) {
 	ctx, cancel := context.WithTimeout(sc.ctx, reclaimTime)
 	defer cancel()
 	sc.Until(reclaimTime, "a purge of "+queue, func() bool { // a full leader hands over, which fails requests
-		return adminapi.Call(ctx, sc.Leader().Admin, http.MethodPost, adminapi.Path("queues", queue, "purge"), nil, nil) == nil
+		return adminapi.Call(ctx, sc.Leader().Admin, http.MethodPost, adminapi.Path("queues", queue, "purge"), nil,
+			nil) == nil
 	})
 }

@@ -111,7 +111,8 @@ func (c *chain) replay() {
 		Name: c.want.replay, To: to.queue, Reasons: []string{"consumed", "purged"}, SameWork: true,
 	}
 	request.Partial = true // its history was off until now
-	c.equal("the copies", must(from.api.Replay(c.ctx, from.queue, request, func(adminapi.ReplayReport) {})).Sent, uint64(1))
+	c.equal("the copies", must(from.api.Replay(c.ctx, from.queue, request, func(adminapi.ReplayReport) {})).Sent,
+		uint64(1))
 	c.want.apply(forward.Replay, from, "replayed", 0)
 	c.arrive(to)
 	c.checkStored()

@@ -87,13 +87,16 @@ func (c *secured) subscribe(topic, name, user string) {
 func (c *secured) openShop() {
 	c.put(adminapi.Access{Grants: grants{"orders.#": {"send", "consume", "view"}}}, "roles", "order-desk")
 	c.addUser("shop", adminapi.Access{
-		Roles: []string{"client", "order-desk"}, Grants: grants{"reports.#": {"view"}}, Limits: adminapi.Limits{Connections: 50},
+		Roles: []string{"client", "order-desk"}, Grants: grants{"reports.#": {"view"}},
+		Limits: adminapi.Limits{Connections: 50},
 	})
 	c.addUser("watcher", adminapi.Access{Roles: []string{"monitor"}})
 	c.addUser("desk", adminapi.Access{Roles: []string{"order-desk"}})
 	c.check(c.api.Call(c.ctx, http.MethodPost, adminapi.Path("users", "shop", "tokens", "deploy"), nil, nil))
 	c.put(adminapi.Settings{"max-failures": 5}, "policies", "#")
-	c.put(adminapi.Settings{"max-messages": 100000, "when-full": "hold", "redelivery-delay": 2000}, "policies", "orders.#")
+	c.put(adminapi.Settings{
+		"max-messages": 100000, "when-full": "hold", "redelivery-delay": 2000,
+	}, "policies", "orders.#")
 	c.put(adminapi.Settings{"default-ttl": 3600000, "max-bytes": 64 << 20}, "policies", "prices")
 	c.subscribe("prices", "search-index", "shop")
 	c.subscribe("prices", "tills", "shop")

@@ -213,7 +213,8 @@ func (dep *deployment) drainAndRebalance(all ...*machine) {
 		}
 		ctx, cancel := context.WithTimeout(dep.t.Context(), testkit.Patience)
 		status := (*adminapi.StatusError)(nil)
-		if err := adminapi.Call(ctx, m.adminAddr, "GET", "/readyz", nil, nil); !errors.As(err, &status) || status.Code != 503 {
+		if err := adminapi.Call(ctx, m.adminAddr, "GET", "/readyz", nil, nil); !errors.As(err,
+			&status) || status.Code != 503 {
 			dep.t.Errorf("a drained node is ready: %v", err)
 		}
 		cancel()

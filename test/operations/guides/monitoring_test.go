@@ -164,7 +164,8 @@ func TestSystemdGetsReadyAndWatchdogNotifications(t *testing.T) {
 func TestETags(t *testing.T) {
 	n := start(t)
 	for path, bodies := range map[string][2]string{
-		adminapi.Path("roles", "r"): {`{}`, `{"grants":{"q":["send"]}}`}, adminapi.Path("policies", "a.#"): {`{}`, `{"max-ttl":5}`},
+		adminapi.Path("roles", "r"):      {`{}`, `{"grants":{"q":["send"]}}`},
+		adminapi.Path("policies", "a.#"): {`{}`, `{"max-ttl":5}`},
 	} {
 		first, second := json.RawMessage(bodies[0]), json.RawMessage(bodies[1])
 		check(n.api.OnlyNew().Call(ctx, "PUT", path, first, nil))
