@@ -41,22 +41,18 @@ function askDrain(n) {
   });
 }
 
-/** @param {API.NodeHealth} n */
-function askUndrain(n) {
-  ask({
-    title: `Undrain ${nodeName(n)}`, label: "Undrain", about: "The node accepts clients again.",
-    command: () => command("cluster undrain", [], { admin: thisNode() }),
-    run: () => change("POST", ["node", "undrain"]).then(() => `${nodeName(n)} accepts clients again.`),
-  });
-}
-
 /**
- * A node takes orders about its own clients only at its own address.
  * @param {API.NodeHealth} n
+ * @param {boolean} self whether it serves the console
  */
-function consoleLink(n) {
-  const url = `${location.protocol}//${n.admin}${location.pathname}${href(["cluster"])}`;
-  return n.admin ? h("a", { href: url }, "Undrain it in its own console") : muted("Undrain it in its own console.");
+function askUndrain(n, self) {
+  ask({
+    title: `Undrain ${nodeName(n)}`, label: "Undrain",
+    about: ["The node accepts clients again.", !self && " The command must run on its machine."],
+    command: () => command("cluster undrain", [], { admin: self ? thisNode() : n.admin }),
+    run: () => change("POST", ["node", "undrain"], { query: { node: n.node } })
+      .then(() => `${nodeName(n)} accepts clients again.`),
+  });
 }
 
 /**
@@ -73,8 +69,8 @@ function member(n, status, drained, all, twoSites) {
   const isDrained = self ? drained : own?.drained;
   const actions = [
     n.serving && !leads && !isDrained && n.role === "voter" && button("Make leader", () => askTransfer(n), options),
-    !self && isDrained && consoleLink(n),
-    self && (drained ? button("Undrain", () => askUndrain(n), options) : button("Drain", () => askDrain(n), options)),
+    isDrained && button("Undrain", () => askUndrain(n, self), options),
+    self && !isDrained && button("Drain", () => askDrain(n), options),
   ];
   return card(nodeName(n), [
     padded(facts([

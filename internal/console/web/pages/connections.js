@@ -3,7 +3,7 @@
 import { change } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
-import { bytes, count, moment } from "../lib/format.js";
+import { bytes, count, moment, number } from "../lib/format.js";
 import { href } from "../lib/route.js";
 import { lacks } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
@@ -35,11 +35,17 @@ function tlsOf(c) {
     c.certificate && h("small", {}, name(c.certificate)));
 }
 
+/**
+ * Leaves out the consumers of temporary queues, which libraries open for their answers.
+ * @param {API.Connection} c
+ */
+const consumersOf = (c) => c.consumers - c.temporary_consumers;
+
 /** @param {API.Connection} c */
 function askClose(c) {
   ask({
     title: `Close the connection of ${c.client}`, label: "Close connection",
-    loss: `This detaches ${count(c.consumers, "consumer")} and rolls back the connection's open transactions. ` +
+    loss: `This detaches ${count(consumersOf(c), "consumer")} and rolls back the connection's open transactions. ` +
       "The messages that it holds are delivered again, and the client may reconnect.",
     command: () => command("conn close", [c.id]),
     run: () => change("DELETE", ["connections", c.id]).then(() => "The connection was closed."),
@@ -64,7 +70,11 @@ const connectionColumns = [
   { title: "Since", sort: "since", cell: (c) => h("span", { class: "muted moment" }, moment(c.since)) },
   { title: "In", sort: "bytes_in", numeric: true, cell: (c) => figure(c.bytes_in, bytes) },
   { title: "Out", sort: "bytes_out", numeric: true, cell: (c) => figure(c.bytes_out, bytes) },
-  { title: "Consumers", sort: "consumers", numeric: true, minor: true, cell: (c) => figure(c.consumers) },
+  {
+    title: "Consumers", sort: "consumers", numeric: true, minor: true,
+    cell: (c) => h("div", { class: "stack" }, figure(consumersOf(c)),
+      c.temporary_consumers > 0 && h("small", {}, `and ${number(c.temporary_consumers)} temporary`)),
+  },
   {
     title: "",
     cell: (c) => button("Close", () => askClose(c), { small: true, kind: "danger", lacks: lacks("manage") }),

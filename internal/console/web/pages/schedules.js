@@ -1,6 +1,6 @@
 // The schedules, which send a message at recurring times.
 
-import { change, request } from "../lib/api.js";
+import { change, isInDoubt, request } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { beginEdit } from "../lib/edit.js";
@@ -10,7 +10,7 @@ import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
 import { badge, button, heading, mono, muted, name } from "../ui/parts.js";
-import { parseProperties } from "./send.js";
+import { parseProperties, questionAfterDoubt } from "./send.js";
 
 /** @import { Field, Values } from "../ui/form.js" */
 
@@ -98,11 +98,21 @@ async function askTakeOver(s) {
 
 /** @param {API.Schedule} s */
 function askRun(s) {
+  const key = crypto.randomUUID();
+  let inDoubtSince = 0;
   ask({
     title: `Run ${s.name} now`, label: "Run", about: `This sends one more message to ${s.to}, with an ID of its own.`,
-    command: () => command("schedule run", [s.name]), adds: true,
-    run: () => change("POST", ["schedules", s.name, "run"])
-      .then((/** @type {API.ScheduleRun} */ run) => `The message ${run.id} was sent.`),
+    command: () => command("schedule run", [s.name]),
+    check: async () => (inDoubtSince ? questionAfterDoubt(s.to, inDoubtSince) : undefined),
+    run: async () => {
+      const began = Date.now();
+      /** @type {API.ScheduleRun} */
+      const { id } = await change("POST", ["schedules", s.name, "run"], { query: { key } }).catch((error) => {
+        if (isInDoubt(error)) inDoubtSince ||= began;
+        throw error;
+      });
+      return `The message ${id} was sent.`;
+    },
   });
 }
 

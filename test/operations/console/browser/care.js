@@ -140,6 +140,20 @@ function doubtTests(page) {
     });
   }
 
+  it("finishes a schedule's run that has lost its answer, and sends one message", longOnly, async () => {
+    await withQueues()();
+    await call("PUT", "schedules/twin", { to: "twin.q", cron: "0 2 29 2 *" });
+    await open(page, "schedules");
+    await press(page, "Run now", "twin");
+    await loseAnswer(page, /run\?/);
+    await answer(page, "Run");
+    assert.match(await nextQuestion(page), /does not answer/);
+    await answer(page, "Run");
+    assert.match(await nextQuestion(page), /may have been sent/);
+    await answer(page, "Finish sending");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.q")], ["", 1]);
+  });
+
   it("does not repeat a copy that has lost its answer", longOnly, async () => {
     await withQueues("fill")();
     await open(page, "queues/twin.q/messages/1");

@@ -31,13 +31,17 @@ function browseTests(page) {
     assert.equal(await page.locator("button:text-is('Remove')").count(), 0);
   });
 
-  it("shows temporary queues only on request", longOnly, async () => {
+  it("shows temporary queues only on request, and counts their consumers apart", longOnly, async () => {
     await client("idle");
     await open(page, "queues");
     await page.click("text=Temporary queues and topics: ");
     await see(page, "temp-queue:", "tbody");
     await open(page, "queues?search=temp-queue");
     await see(page, "No queues match");
+    await open(page, "connections?search=twin");
+    await see(page, "and 1 temporary", "tbody");
+    await press(page, "Close");
+    await see(page, "detaches 0 consumers", "dialog");
     await client("leave");
   });
 }

@@ -21,6 +21,15 @@ export function failureTests(page) {
     assert.equal((await api("node")).drained, false);
   });
 
+  it("undrains another node", longOnly, async () => {
+    await api("node/drain", { method: "POST", body: '{"over":"1ms"}', node: 3 });
+    await open(page, "cluster");
+    await press(page, "Undrain");
+    await confirm(page, { command: `cluster undrain --admin ${fixture.nodes[2].Admin}`, reports: "mq3 accepts" });
+    assert.equal((await api("node", { node: 3 })).drained, false);
+    assert.equal((await api("node/undrain?node=9", { method: "POST" })).status, 503);
+  });
+
   it("notices by itself that the leader was killed, and goes on working", async () => {
     await api("cluster/transfer", { method: "POST", body: '{"to":2}' });
     await open(page, "overview");
