@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -150,13 +152,16 @@ func (c *call) putBridge(api adminapi.Client, spec adminapi.BridgeSpec, done str
 	if file := c.text("remote-ca"); file != "" {
 		want.CA, err = readSecret(c.Command, file, func(r io.Reader) (string, error) {
 			text, err := input.Read(r, input.MaxDefinitions)
+			if err == nil && len(bytes.TrimSpace(text)) == 0 {
+				err = errors.New("it is empty; put the CA's certificate there")
+			}
 			return string(text), err
 		})
 	} else if c.Flags().Changed("remote-ca") {
 		want.CA = ""
 	}
 	if file := c.text("password-file"); file != "" && err == nil {
-		want.Password, err = readSecret(c.Command, file, input.Password)
+		want.Password, err = passwordIn(c.Command, file)
 	}
 	if err != nil {
 		return err

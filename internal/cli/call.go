@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // call is one invocation of a command.
@@ -42,7 +43,7 @@ func noVerb(c *cobra.Command, args []string) error {
 	for _, x := range c.Commands() {
 		names = append(append(names, x.Name()), x.Aliases...)
 	}
-	return fmt.Errorf("%w: %s has no command %q%s", config.ErrUsage, c.CommandPath(), args[0], config.DidYouMean(args[0], names))
+	return fmt.Errorf("%w: %s has no command %q%s", config.ErrUsage, c.CommandPath(), args[0], input.DidYouMean(args[0], names))
 }
 
 func described(c *cobra.Command, about string) *cobra.Command {

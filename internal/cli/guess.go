@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // synonyms are verbs that mean the same. A command with one of the names also answers to the others.
@@ -71,7 +72,7 @@ func flagError(c *cobra.Command, err error) error {
 				names = append(names, "--"+f.Name)
 			}
 		})
-		suggestion = config.DidYouMean("--"+unknown.GetSpecifiedName(), names)
+		suggestion = input.DidYouMean("--"+unknown.GetSpecifiedName(), names)
 	}
 	return fmt.Errorf("%w: %w%s", config.ErrUsage, err, suggestion)
 }

@@ -255,3 +255,11 @@ func TestStoredPasswordKeepsItsSpaces(t *testing.T) {
 		t.Error("the password works without its spaces")
 	}
 }
+
+func TestAFileThatSetAPasswordAlsoLogsInWithIt(t *testing.T) {
+	d := newDesk(t)
+	file := d.write(t, "slip", "correct-horse \r\n")
+	d.must(t, "user add anna --role admin -c ~/node.yaml --password-file "+file)
+	d.must(t, "user test anna -c ~/node.yaml --password-file "+file)
+	d.must(t, "queue ls -c ~/node.yaml --admin-user anna --admin-user-password-file "+file)
+}

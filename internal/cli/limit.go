@@ -70,7 +70,7 @@ func setLimit(l *adminapi.Limits, arg string) error {
 	case name != "stored-bytes" && small[name] == nil:
 		names := append(slices.Sorted(maps.Keys(small)), "stored-bytes")
 		return fmt.Errorf("%w: %q isn't a limit; the limits are %s%s",
-			config.ErrUsage, arg, strings.Join(names, ", "), config.DidYouMean(name, names))
+			config.ErrUsage, arg, strings.Join(names, ", "), input.DidYouMean(name, names))
 	case err != nil:
 		return fmt.Errorf("%w: %q isn't a limit, such as queues=10, stored-bytes=1GiB or send-rate=500: %w",
 			config.ErrUsage, arg, err)

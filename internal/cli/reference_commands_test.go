@@ -70,7 +70,8 @@ func sharedFlags(root *cobra.Command) map[string]string {
 func ownFlags(c *cobra.Command) (own []*pflag.Flag) {
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		isSetting := func(s config.Setting) bool { return s.Name == f.Name && s.Usage == f.Usage }
-		if !f.Hidden && f.Name != "output" && f.Name != "context" && !slices.ContainsFunc(config.Settings(), isSetting) &&
+		isGeneral := slices.Contains([]string{"output", "context", "keep-spaces"}, f.Name)
+		if !f.Hidden && !isGeneral && !slices.ContainsFunc(config.Settings(), isSetting) &&
 			!slices.Contains(targetFlags, [2]string{f.Name, f.Usage}) {
 			own = append(own, f)
 		}

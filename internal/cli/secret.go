@@ -49,9 +49,9 @@ func newPassword(c *call) (auth.Password, error) {
 	return auth.Password(password), err
 }
 
-const keepSpacesUsage = "treat spaces around the password in --password-file as part of it"
+const keepSpacesUsage = "treat spaces around the password in a file as part of it"
 
-// passwordIn reads the file of --password-file. Spaces around the password are nearly always an accident, so they are
+// passwordIn reads a password file. Spaces around the password are nearly always an accident, so they are
 // removed unless --keep-spaces is given.
 func passwordIn(c *cobra.Command, file string) (string, error) {
 	line, err := readSecret(c, file, input.Password)

@@ -58,6 +58,7 @@ const (
 // withTarget adds the flags of a target to a command.
 func withTarget(c *cobra.Command, nodes reach) *cobra.Command {
 	addTargetFlags(c.Flags())
+	c.Flags().Bool("keep-spaces", false, keepSpacesUsage)
 	if nodes == anyNode {
 		failsOver.mark(c)
 	}

@@ -28,7 +28,6 @@ func userCommand() *cobra.Command {
 		x.Args = oneName
 		x.Flags().String("password-file", "",
 			"`FILE` whose first line is the password; - is standard input (default: prompt)")
-		x.Flags().Bool("keep-spaces", false, keepSpacesUsage)
 		x.Flags().Bool("openmq-digest", false, "allow Open MQ's digest login, which stores an unsalted hash of the "+
 			"password; a new password keeps this choice unless you give --openmq-digest=false")
 	}

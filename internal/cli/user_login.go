@@ -26,7 +26,7 @@ NAME is a local user or a directory account. For an access token, give any name.
 func testLogin(c *call) (err error) {
 	var body adminapi.LoginTestBody
 	if file := c.text("password-file"); file != "" {
-		if body.Password, err = readSecret(c.Command, file, input.Password); err != nil {
+		if body.Password, err = passwordIn(c.Command, file); err != nil {
 			return err
 		}
 	}
@@ -52,7 +52,7 @@ func adminPassword(c *cobra.Command, t target) (auth.Password, error) {
 	if t["admin-user-password-file"] == "" {
 		return "", fmt.Errorf("%w: --admin-user needs --admin-user-password-file", config.ErrUsage)
 	}
-	password, err := readSecret(c, t["admin-user-password-file"], input.Password)
+	password, err := passwordIn(c, t["admin-user-password-file"])
 	return auth.Password(password), err
 }
 

@@ -83,7 +83,7 @@ func (vs Values) set(name, text, origin string, inFile bool) error {
 		names = append(names, v.Name)
 	}
 	return fmt.Errorf(`%w: %s: there is no setting %.100q%s`, ErrUsage, origin, name,
-		cmp.Or(DidYouMean(name, names), `; "oncemq config show --effective" lists them`))
+		cmp.Or(input.DidYouMean(name, names), `; "oncemq config show --effective" lists them`))
 }
 
 // EnvName returns the environment variable that corresponds to a flag.
@@ -270,6 +270,3 @@ func Schema() map[string]any {
 		"type": "object", "properties": properties, "additionalProperties": false,
 	}
 }
-
-// DidYouMean is input.DidYouMean.
-func DidYouMean(typed string, names []string) string { return input.DidYouMean(typed, names) }

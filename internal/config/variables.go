@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 const envPrefix = "ONCEMQ_"
@@ -50,7 +52,7 @@ func UnknownVariables(environ []string) (all []string) {
 
 // suggest is DidYouMean for the part of a variable's name after the prefix.
 func suggest(typed string, flags []string) string {
-	_, quoted, found := strings.Cut(DidYouMean(strings.ReplaceAll(typed, "_", "-"), flags), `"`)
+	_, quoted, found := strings.Cut(input.DidYouMean(strings.ReplaceAll(typed, "_", "-"), flags), `"`)
 	if !found {
 		return ""
 	}
