@@ -60,7 +60,10 @@ func TestConditionalPutLosesToAChangeThroughAnotherNode(t *testing.T) {
 			&command.PolicyPut{Pattern: "x", Values: limit(1)}, &command.PolicyPut{Pattern: "x", Values: limit(2)},
 			adminapi.Settings{"max-messages": 3},
 		},
-		"routes": {&command.RoutePut{Route: route("r")}, &command.RoutePut{Route: route("s")}, adminapi.RouteSpec{From: "q", To: "t"}},
+		"routes": {
+			&command.RoutePut{Route: route("r")}, &command.RoutePut{Route: route("s")},
+			adminapi.RouteSpec{From: "q", To: "t"},
+		},
 		"schedules": {
 			&command.SchedulePut{Schedule: schedule("r")}, &command.SchedulePut{Schedule: schedule("s")},
 			adminapi.ScheduleSpec{To: "q", Cron: "@daily"},

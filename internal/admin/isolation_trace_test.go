@@ -31,10 +31,10 @@ func (x *isolation) trace(in string) {
 	lines := strings.Split(strings.TrimSpace(answer), "\n")
 	var last adminapi.ChainLine
 	testkit.Must(x.t, json.Unmarshal([]byte(lines[len(lines)-1]), &last))
-	chain := last.Chain
-	if chain == nil {
+	if last.Chain == nil {
 		x.t.Fatalf("the search ended without a chain: %s", answer)
 	}
+	chain := last.Chain
 	x.count("trace", len(chain.Steps) > 0)
 	browsed := slices.Concat(chain.HistoryOff, showAll(chain.Reach, func(r *trace.HistoryReach) string { return r.Queue }),
 		showAll(chain.Steps, func(s *trace.ChainStep) string { return s.Message.Queue }))

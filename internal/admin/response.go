@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 )
 

@@ -43,7 +43,8 @@ func noVerb(c *cobra.Command, args []string) error {
 	for _, x := range c.Commands() {
 		names = append(append(names, x.Name()), x.Aliases...)
 	}
-	return fmt.Errorf("%w: %s has no command %q%s", config.ErrUsage, c.CommandPath(), args[0], input.DidYouMean(args[0], names))
+	return fmt.Errorf("%w: %s has no command %q%s", config.ErrUsage, c.CommandPath(), args[0],
+		input.DidYouMean(args[0], names))
 }
 
 func described(c *cobra.Command, about string) *cobra.Command {

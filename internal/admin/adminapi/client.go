@@ -104,7 +104,7 @@ func (c Client) callOnce(ctx context.Context, method, path string, body, answer 
 	if err != nil {
 		return "", err
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }() // it is only read
 	bounded := http.MaxBytesReader(nil, resp.Body, maxResponse)
 	d := json.NewDecoder(bounded)
 	d.UseNumber()

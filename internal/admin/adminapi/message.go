@@ -119,7 +119,7 @@ func (c Client) browseOnce(ctx context.Context, b Browse, fn func(*Message) erro
 	if err != nil {
 		return Slice{}, err
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }() // it is only read
 	for d := json.NewDecoder(resp.Body); ; {
 		var x struct {
 			Message

@@ -58,7 +58,8 @@ func ShowSetting(v *command.PolicyValue) any {
 			return info.Choices[v.Number]
 		}
 	case command.SettingFactor:
-		return json.Number(strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%d.%02d", v.Number/100, v.Number%100), "0"), "."))
+		decimal := fmt.Sprintf("%d.%02d", v.Number/100, v.Number%100)
+		return json.Number(strings.TrimSuffix(strings.TrimRight(decimal, "0"), "."))
 	case command.SettingNumber:
 	}
 	return v.Number

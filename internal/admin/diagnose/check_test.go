@@ -66,7 +66,9 @@ func TestClusterCheckSeesTheLinksBetweenOtherMembers(t *testing.T) {
 		plant               func(*reports)
 	}{
 		{"cluster", adminapi.CheckOK, "node 1 leads (node 1 is mq1)", func(*reports) {}},
-		{"cluster", adminapi.CheckCritical, "mq2 and mq3 cannot reach", func(r *reports) { r.nodes[1].Connected = []uint64{1} }},
+		{"cluster", adminapi.CheckCritical, "mq2 and mq3 cannot reach", func(r *reports) {
+			r.nodes[1].Connected = []uint64{1}
+		}},
 		{"cluster", adminapi.CheckCritical, "leads; mq3 is down", func(r *reports) { r.Members[2].Up = false }},
 		{"cluster", adminapi.CheckOK, "leads (", func(r *reports) { r.nodes[1].Connected = nil }},
 		{"cluster", adminapi.CheckOK, "not checked: an older release", func(r *reports) {

@@ -7,7 +7,8 @@ import (
 )
 
 // rawRequest matches code that spells a path of the admin API, or the name of a list.
-var rawRequest = regexp.MustCompile(`adminapi\.(Path|Call)\(|\.Call\((ctx|c\.Context)|http\.Method[A-Z]\w+, "/|"/api/v1`)
+var rawRequest = regexp.MustCompile(
+	`adminapi\.(Path|Call)\(|\.Call\((ctx|c\.Context)|http\.Method[A-Z]\w+, "/|"/api/v1`)
 
 // The command line and the packages that work for it use the functions of package adminapi, so that the compiler
 // notices when the API changes.
