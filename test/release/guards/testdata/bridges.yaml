@@ -50,7 +50,7 @@
     - 'test/operations/security: TestBridgeMovesFromAStoredPasswordToASecret'
     - 'internal/config: TestBridgeSecretsMayNotIncludeTheNodesOwnFiles'
   edits:
-    - in: admin BridgeSpec.Parse
+    - in: admin/adminapi BridgeSpec.Parse
       find: apivalue.IsName(s.Secret)
       use: true
       fails: [TestBridgeMovesFromAStoredPasswordToASecret]
