@@ -1,24 +1,23 @@
 package admin
 
 import (
-	"fmt"
 	"net/http"
 
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/input"
 )
 
 // checkNewName refuses a name or pattern with white space at an end, which comes from copying, unless isKnown reports
 // that the state has it already.
 func (a *api) checkNewName(r *http.Request, name string, isKnown func(*state.View) bool) error {
-	trimmed := input.Trim(name)
-	if trimmed == name {
+	stray := adminapi.CheckNoStraySpace(name)
+	if stray == nil {
 		return nil
 	}
 	if known, err := read(a, r, isKnown); known || err != nil {
 		return err
 	}
-	return badRequest(fmt.Errorf("%.300q begins or ends with a space; write %.300q", name, trimmed))
+	return stray
 }
 
 // checkNewPattern is checkNewName for an address, or for a pattern that may be the name of one.

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // These are the kinds of a Queue.
@@ -171,4 +172,12 @@ type SubscriptionOwner struct {
 // QueuesWithMessages lists the queues and topics that are not empty.
 func QueuesWithMessages() Listing[Queue] {
 	return ListQueues().With(IsPositive(&FieldsOf[Queue]().Depth))
+}
+
+// CheckNoStraySpace returns a *StatusError if a new name has white space at an end, which comes from copying.
+func CheckNoStraySpace(name string) error {
+	if trimmed := input.Trim(name); trimmed != name {
+		return BadRequest(fmt.Errorf("%.300q begins or ends with a space; write %.300q", name, trimmed))
+	}
+	return nil
 }

@@ -11,14 +11,20 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
-// Check returns an *adminapi.StatusError if one of the changes needs a higher feature level, or would drop messages
-// that the file does not ask to drop. Call it before the first is applied, so that a file is not applied in part.
+// Check returns an *adminapi.StatusError if one of the changes needs a higher feature level, adds a name with a stray
+// space, or would drop messages that the file does not ask to drop. Call it before the first is applied, so that a file
+// is not applied in part.
 func Check(ctx context.Context, api adminapi.Source, changes []Change) error {
 	var newest Change
 	needed := uint32(command.Level1)
 	for _, c := range changes {
 		if c.loss != "" {
 			return &adminapi.StatusError{Code: http.StatusConflict, Text: "nothing was changed, because " + c.loss}
+		}
+		if c.Action == Add && c.Kind != "policy" && c.Kind != kindSubscription { // those may name an existing address
+			if err := adminapi.CheckNoStraySpace(c.Name); err != nil {
+				return err
+			}
 		}
 		level, err := c.level()
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // clusterAt answers every request with a cluster at that feature level.
@@ -60,6 +61,15 @@ func TestMigratedBridgeAppliesBelowLevel7WithoutAwaitingItsTarget(t *testing.T) 
 		changes := changesFor(t, &File{level: level}, text, false)
 		if got := changes[0].To.(adminapi.BridgeSpec).AwaitTarget; got != want {
 			t.Errorf("at level %d, await_target is %v", level, got)
+		}
+	}
+}
+
+func TestNameWithAStraySpaceIsRefusedBeforeAnyChange(t *testing.T) {
+	for _, text := range []string{`queues: [a, " in"]`, `topics: ["out "]`, `roles: {"shop ": {}}`} {
+		err := Check(t.Context(), clusterAt{level: command.Level}, changesFor(t, &File{}, text, false))
+		if !strings.Contains(fmt.Sprint(err), "begins or ends with a space") {
+			t.Errorf("%s: %v", text, err)
 		}
 	}
 }
