@@ -12,6 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/apivalue"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
@@ -121,6 +122,13 @@ func (a *api) putBridge(w http.ResponseWriter, r *http.Request) error {
 	err = cmp.Or(err, invalid, a.checkBridgePassword(r, &want))
 	if err != nil {
 		return badRequest(err)
+	}
+	exists := func(v *state.View) bool {
+		_, ok := v.Bridge(put.Bridge.Name, 0)
+		return ok
+	}
+	if err := a.refuseIfNew(r, selector.CheckQuotes(want.Selector), exists); err != nil {
+		return err
 	}
 	put.Bridge.Password, put.OnlyNew = command.Secret(want.Password), conditional(r)
 	conflict, err := read(a, r, func(v *state.View) error {

@@ -90,7 +90,8 @@ func showRetry(x *state.RetryInfo, now int64) adminapi.WaitingRetry {
 	shown := adminapi.WaitingRetry{
 		ID: showRetryID(x.RetryPlace), Subscription: x.SubscriptionName,
 		Group: x.Group, HoldsGroup: x.HoldsGroup, HoldsAll: x.HoldsAll,
-		Age: x.Age, Attempts: x.Attempts, Failures: x.Failures, LastError: x.LastError,
+		Age: x.Age, Failures: x.Failures, LastError: x.LastError,
+		Attempts:    max(x.Attempts, x.Failures), // the state counts returns, and a rejection is none
 		NextAttempt: apivalue.Time(cmp.Or(x.Due, now)), State: adminapi.RetryDue,
 	}
 	switch {

@@ -28,10 +28,12 @@ func (a *api) createSubscription(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return badRequest(err)
 	}
-	if err := a.checkNewName(r, c.Name, func(v *state.View) bool {
+	exists := func(v *state.View) bool {
 		all := v.SubscriptionsOf(c.Topic, a.now().UnixMilli())
 		return slices.ContainsFunc(all, func(s state.SubscriptionInfo) bool { return s.Name == c.Name })
-	}); err != nil {
+	}
+	slip := cmp.Or(adminapi.CheckNoStraySpace(c.Name), selector.CheckQuotes(body.Selector))
+	if err := a.refuseIfNew(r, slip, exists); err != nil {
 		return err
 	}
 	if c.User, err = a.subscriber(r, body.User); err != nil {

@@ -115,9 +115,23 @@ func roleCommand() *cobra.Command {
 			}
 			return c.details(a, columnsOf(&f.Grants))
 		})),
-		destructive(onCluster("rm ROLE", "Delete a role that no user has", func(c *call) error {
-			return removeItem(c, "role", adminapi.ListRoles(), &f.Name, adminapi.DeleteRole(c.args[0]))
-		})))
+		destructive(onCluster("rm ROLE", "Delete a role that no user has", removeRole)))
+}
+
+func removeRole(c *call) error {
+	if c.is("dry-run") {
+		users, err := list(c, adminapi.ListUsers())
+		if err != nil {
+			return err
+		}
+		for _, u := range users {
+			if slices.Contains(u.Roles, c.args[0]) {
+				return fmt.Errorf("user %s has role %s, which therefore cannot be deleted", u.Name, c.args[0])
+			}
+		}
+	}
+	f := adminapi.FieldsOf[adminapi.Role]()
+	return removeItem(c, "role", adminapi.ListRoles(), &f.Name, adminapi.DeleteRole(c.args[0]))
 }
 
 // withNew adds --new to a command, for put.
@@ -154,15 +168,36 @@ func tokenCommand() *cobra.Command {
 	add.Flags().Duration("expires", 0, "`TIME` until the token expires (default: valid until revoked)")
 	return noun("token", "Manage API tokens for the admin API\nA token has the permissions of its user. "+
 		"The cluster stores only its hash.", add,
-		onCluster("ls USER", "List a user's tokens", func(c *call) error {
-			user, f := adminapi.FieldsOf[adminapi.User](), adminapi.FieldsOf[adminapi.Token]()
-			u, err := findOne(c, "user "+c.args[0], adminapi.ListUsers(), adminapi.Is(&user.Name, c.args[0]))
-			if err != nil {
-				return err
-			}
-			return c.table(adminapi.Key(&user.Tokens), u.Tokens, columnsOf(&f.Name, &f.Expires))
-		}),
-		destructive(onCluster("rm USER NAME", "Revoke an API token", func(c *call) error {
-			return change(c, adminapi.RevokeAPIToken(c.args[0], c.args[1]), "token "+c.args[1]+" of "+c.args[0], "revoked")
-		})))
+		onCluster("ls USER", "List a user's tokens", listTokens),
+		destructive(onCluster("rm USER NAME", "Revoke an API token", revokeToken)))
+}
+
+// tokensOf returns the tokens of the user in the first argument.
+func tokensOf(c *call) ([]adminapi.Token, error) {
+	f := adminapi.FieldsOf[adminapi.User]()
+	u, err := findOne(c, "user "+c.args[0], adminapi.ListUsers(), adminapi.Is(&f.Name, c.args[0]))
+	return u.Tokens, err
+}
+
+func listTokens(c *call) error {
+	tokens, err := tokensOf(c)
+	if err != nil {
+		return err
+	}
+	f := adminapi.FieldsOf[adminapi.Token]()
+	return c.table("tokens", tokens, columnsOf(&f.Name, &f.Expires))
+}
+
+func revokeToken(c *call) error {
+	what := "token " + c.args[1] + " of " + c.args[0]
+	if c.is("dry-run") {
+		tokens, err := tokensOf(c)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(tokens, func(t adminapi.Token) bool { return t.Name == c.args[1] }) {
+			return fmt.Errorf("%w %s; see oncemq token ls", errNoItem, what)
+		}
+	}
+	return change(c, adminapi.RevokeAPIToken(c.args[0], c.args[1]), what, "revoked")
 }

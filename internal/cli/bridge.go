@@ -48,6 +48,9 @@ Between OncemQ clusters, a bridge moves each message exactly once and in order.`
 		destructive(onCluster("reset NAME", `Let a bridge go on after a restore or forced recovery has halted it
 A restored source sends messages again that have crossed since its backup. A restored target lacks
 the messages that crossed since its backup, and the bridge cannot send them again.`, func(c *call) error {
+			if err := tell(c, adminapi.GetBridge(c.args[0])); adminapi.StatusOf(err) == http.StatusNotFound {
+				return err
+			}
 			if err := c.confirm("Messages may be missing at the target, or arrive twice. Reset %s?", c.args[0]); err != nil {
 				return err
 			}
@@ -57,6 +60,10 @@ the messages that crossed since its backup, and the bridge cannot send them agai
 END is a name from "oncemq bridge ends". The messages that it holds return to their queue, although
 some may have crossed. Its subscription is deleted, with the messages that wait in it.
 If the bridge comes back, it halts.`, func(c *call) error {
+			found, err := list(c, adminapi.ListBridgeEnds(), adminapi.Is(&f.Name, c.args[0]))
+			if err == nil && len(found) == 0 {
+				return fmt.Errorf("%w end %s; see oncemq bridge ends", errNoItem, quoteIfUnsafe(c.args[0]))
+			}
 			question := fmt.Sprintf("Forget what bridge %s has moved, and delete its subscription", c.args[0])
 			sub := adminapi.FieldsOf[adminapi.Subscription]()
 			if err := c.confirmUnsubscribe(question, adminapi.Is(&sub.Client, c.args[0])); err != nil {

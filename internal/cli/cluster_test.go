@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 func TestRemovalWarnsIfTheRestHasNoMajority(t *testing.T) {
@@ -64,4 +65,25 @@ func TestStatusNamesASlowPeerWithoutFailingThisNodesCheck(t *testing.T) {
 	o := operator{t, api.Listener.Addr().String()}
 	wantText(t, "status", o.run(exitOK, "status"), alarm)
 	wantText(t, "check", o.run(exitOK, "check node"), "no alarm")
+}
+
+func TestFinalizeFailsIfAnOldNodeAnswersAmongNewOnes(t *testing.T) {
+	t.Parallel()
+	for newest, want := range map[uint32]int{command.Level: exitFailed, command.Level - 1: exitOK} {
+		const old = command.Level - 1
+		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var answer any = adminapi.Cluster{Level: old, Members: []adminapi.Member{
+				{Node: 1, Name: "mq1", Level: old}, {Node: 2, Name: "mq2", Level: newest},
+			}}
+			if r.Method == http.MethodPost {
+				answer = adminapi.Finalized{Was: old, Level: old}
+			}
+			_ = json.NewEncoder(w).Encode(answer) // the command reports a broken answer
+		}))
+		got := operator{t, api.Listener.Addr().String()}.run(want, "cluster finalize")
+		api.Close()
+		if strings.Contains(got, "mq1") != (want == exitFailed) || strings.Contains(got, "mq2") {
+			t.Errorf("with mq2 at level %d: %s", newest, got)
+		}
+	}
 }

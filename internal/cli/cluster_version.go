@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,6 +52,9 @@ func finalize(c *call) error {
 	if err != nil {
 		return err
 	}
+	if err := c.checkAnsweredByNewNode(done); err != nil {
+		return err
+	}
 	return show(c.Command, done, func(out io.Writer) error {
 		text := fmt.Sprintf("the cluster was at feature level %d and is at %d now\n", done.Was, done.Level)
 		if done.Was == done.Level {
@@ -59,6 +63,23 @@ func finalize(c *call) error {
 		_, err := io.WriteString(out, text)
 		return err
 	})
+}
+
+// checkAnsweredByNewNode reports the members that hold an upgrade back. One of them sees nothing wrong with a request to
+// finalize, because it is at its highest level.
+func (c *call) checkAnsweredByNewNode(done adminapi.Finalized) error {
+	cl, _ := ask(c, adminapi.GetCluster()) // finalizing needs no permission to view
+	var behind []string
+	for _, m := range cl.Members {
+		if m.Level <= done.Level {
+			behind = append(behind, cl.Names().Of(m.Node))
+		}
+	}
+	if done.Was != done.Level || len(behind) == 0 || len(behind) == len(cl.Members) {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed: the cluster stays at feature level %d until you upgrade %s",
+		done.Level, strings.Join(behind, " and "))
 }
 
 func setTimeCommand() *cobra.Command {

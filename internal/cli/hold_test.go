@@ -67,6 +67,7 @@ func TestOperatorCorrectsAMessageOnHold(t *testing.T) {
 
 			why := p.run(exitOK, kind+" why payouts")
 			wantText(t, "why", why, "1 message on hold", "on-hold", "no such account", "--body FILE", "it is on hold (")
+			wantText(t, "its attempts", p.run(exitOK, kind+" why payouts -o json"), `"attempts":1,`)
 			wantText(t, "trace", p.run(exitOK, "trace may"), "is on hold until an operator")
 			wantText(t, "status", p.run(exitOK, "status"), "on hold")
 			_, id, _ := strings.Cut(why, "--body FILE --id ")

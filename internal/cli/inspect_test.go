@@ -178,6 +178,35 @@ func mistakenMoveNamesTheMistake(o operator, _ testNode) {
 	o.wantCount("slip.q", "1")
 }
 
+func dryRunFailsLikeTheRealCommand(o operator, _ testNode) {
+	o.all("queue create dry.q", "msg send dry.q a", "role set dry dry.q=view", "user add dry --no-password --role dry")
+	for _, line := range []string{
+		"msg move dry.q dry.missing", "bridge reset dry", "bridge release dry", "token rm dry missing", "role rm dry",
+	} {
+		o.run(exitFailed, line+" --dry-run")
+		o.run(exitFailed, line+" --yes")
+	}
+	o.wantCount("dry.q", "1")
+}
+
+func doubleQuotesInAStoredSelectorAreRefused(o operator, _ testNode) {
+	o.all("topic create quotes.t", "queue create quotes.q")
+	for _, line := range []string{
+		"sub create quotes.t eu", "route add quotes --from quotes.t --to quotes.q",
+		"bridge add quotes --from quotes.t --to quotes.q",
+	} {
+		wantText(o.T, line, o.run(exitFailed, line+` --selector region="EU"`), "write text as 'EU'")
+	}
+}
+
+func runWithTheSameKeyIsADuplicate(o operator, _ testNode) {
+	o.all("queue create key.q", "schedule add key --to key.q --cron @yearly",
+		"schedule run key --key a", "schedule run key --key a")
+	o.wantCount("key.q", "1")
+	o.all("schedule run key")
+	o.wantCount("key.q", "2")
+}
+
 func TestUserRemovalWarnsUnlessAnotherAdministratorHasASecret(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}

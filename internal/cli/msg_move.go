@@ -36,9 +36,14 @@ func (c *call) checkDestination(queue string, d destination) error {
 	if d.address == queue {
 		return fmt.Errorf("%q is both the source and the destination; name another queue", queue)
 	}
-	if _, err := c.address(adminapi.KindQueue, d.address); adminapi.StatusOf(err) == http.StatusConflict {
+	switch _, err := c.address(adminapi.KindQueue, d.address); adminapi.StatusOf(err) {
+	case http.StatusConflict:
 		return fmt.Errorf("%q is a topic, not a queue; name one of its subscriptions as %q (see oncemq sub ls)",
 			d.address, d.address+"::NAME")
+	case http.StatusNotFound:
+		if c.is("dry-run") { // which never reaches the node's own check
+			return err
+		}
 	}
 	c.warnIfUnread(d.address)
 	return nil

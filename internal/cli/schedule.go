@@ -30,6 +30,8 @@ Whatever you do not give stays as it is. New times count from now.`, setSchedule
 			"application property as `NAME=VALUE`, or NAME= to remove it; may be repeated")
 		c.Flags().String("owner", "", "suspend the schedule while this `USER` may not send to its address")
 	}
+	run := onCluster("run NAME", "Send a schedule's message now, with an ID of its own", runSchedule)
+	run.Flags().String("key", "", "end the ID with `KEY`, so that a repeat is a duplicate (default: random)")
 	pause := func(c *call) error {
 		return change(c, adminapi.PauseSchedule(c.args[0]), "schedule "+c.args[0], "paused")
 	}
@@ -42,7 +44,7 @@ Each due time gives one message. After downtime, one message stands for all the 
 		inspector("NAME", "schedule", adminapi.ListSchedules(), scheduleColumns()),
 		onCluster("pause NAME", "Pause a schedule; the times until it resumes are not due", pause),
 		onCluster("resume NAME", "Resume a paused schedule", resume),
-		onCluster("run NAME", "Send a schedule's message now, with an ID of its own", runSchedule),
+		run,
 		destructive(onCluster("rm NAME", "Remove a schedule; the messages that it has sent stay", removeSchedule)))
 }
 
@@ -121,7 +123,7 @@ func putSchedule(c *call, api adminapi.Client, want adminapi.ScheduleSpec, done 
 }
 
 func runSchedule(c *call) error {
-	answer, err := ask(c, adminapi.RunSchedule(c.args[0]))
+	answer, err := ask(c, adminapi.RunSchedule(c.args[0]).With(adminapi.WithKey(c.text("key"))))
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"regexp"
 	"strings"
+	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin/trace"
@@ -87,4 +89,12 @@ func traceNamesTheSourceOfARoute(o operator, _ testNode) {
 	o.all("queue create way.in", "queue create way.out", "route add way --from way.in --to way.out",
 		"msg send way.in figs --id routed-1")
 	wantText(o.T, "a routed message", o.run(exitOK, "trace routed-1 --in way"), "by a route from way.in")
+}
+
+func TestSearchForTextDoesNotClaimThatAHandlerSentNothing(t *testing.T) {
+	t.Parallel()
+	got := matchesText([]trace.ChainStep{{State: "consumed", Left: time.Now(), Commit: "1", Transaction: "T"}})
+	if strings.Contains(got, "sent nothing") || !strings.Contains(got, "in transaction T; a trace of") {
+		t.Errorf("a match whose outbox was not followed:\n%s", got)
+	}
 }

@@ -15,6 +15,8 @@ import (
 type story struct {
 	strings.Builder
 	timeWidth int
+	// isSearch is set for matches, whose outboxes nobody has followed.
+	isSearch bool
 }
 
 // relationLines introduces a further tree for the same message ID, by its ChainStep.Relation.
@@ -47,7 +49,7 @@ func chainText(steps []trace.ChainStep) string {
 
 // matchesText is chainText for the result of a search for text.
 func matchesText(steps []trace.ChainStep) string {
-	s := story{timeWidth: len(input.MomentText(time.Time{}))}
+	s := story{timeWidth: len(input.MomentText(time.Time{})), isSearch: true}
 	for i := range steps {
 		s.line(localTime(steps[i].Message.Arrived), "", titleOf(&steps[i]))
 		body := strings.Join(strings.Fields(steps[i].Message.Body), " ")
@@ -110,7 +112,9 @@ func (s *story) tell(tree []trace.ChainStep, indent string) {
 	}
 	children := subtrees(tree[1:])
 	hasOutbox := slices.ContainsFunc(children, func(c []trace.ChainStep) bool { return c[0].Via == trace.ViaOutbox })
-	if step.Commit != "" && (step.Sent > 0 || !hasOutbox) {
+	if step.Commit != "" && step.Sent == 0 && s.isSearch {
+		s.line("", indent, "in "+transactionName(step)+"; a trace of the message's ID shows what its handler sent")
+	} else if step.Commit != "" && (step.Sent > 0 || !hasOutbox) {
 		s.line("", indent, transactionText(step))
 	}
 	for _, note := range step.Notes {
@@ -207,11 +211,15 @@ func leavingText(step *trace.ChainStep) string {
 	return text
 }
 
-func transactionText(step *trace.ChainStep) string {
-	text := "in a transaction, which "
-	if step.Transaction != "" {
-		text = "in transaction " + step.Transaction + ", which "
+func transactionName(step *trace.ChainStep) string {
+	if step.Transaction == "" {
+		return "a transaction"
 	}
+	return "transaction " + step.Transaction
+}
+
+func transactionText(step *trace.ChainStep) string {
+	text := "in " + transactionName(step) + ", which "
 	var others []string
 	for i, m := range step.ConsumedWith {
 		if i == 3 { // no count follows, because the list may be truncated

@@ -52,6 +52,9 @@ func IdleFor(d time.Duration) Parameter { return Parameter{"idle", d.String()} }
 // Replacing removes another route in the same step.
 func Replacing(route string) Parameter { return Parameter{"replaces", route} }
 
+// WithKey ends the ID of a schedule's run with key, so that a repeat is a duplicate. With "", the node chooses one.
+func WithKey(key string) Parameter { return Parameter{"key", key}.If(key != "") }
+
 // Deciding names the prepared transaction to decide.
 func Deciding(x *Transaction) []Parameter { return []Parameter{{"user", x.User}, {"xid", x.XID}} }
 

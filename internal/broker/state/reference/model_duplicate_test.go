@@ -51,6 +51,7 @@ func (m *model) storeConflict(s send) {
 	case to == "" || isTopic(to) || !isDLQ(s.to) && m.full(to, e):
 		to = "DLQ." + s.to
 	}
+	e.parked = to == s.to
 	m.enter(m.ensure(to, false), e)
 }
 

@@ -41,7 +41,7 @@ type entry struct {
 
 	expires  int  // by its own TTL
 	ttlFrom  int  // since when a TTL policy has applied
-	parked   bool // it expired, and had nowhere to go
+	parked   bool // it had to leave, and had nowhere to go
 	outdated bool // a newer last value has arrived while it was held
 
 	reason     string   // why it left its previous queue
