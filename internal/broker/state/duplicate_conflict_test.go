@@ -172,3 +172,15 @@ func TestRetryOfOtherBodyIsPublished(t *testing.T) {
 	b.do(1, b.move("DLQ.t", "t", false, nil))
 	b.wantRefusal("there is no queue")
 }
+
+func TestOtherBodyBesideAReturningMessageIsOneDeadLetter(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.receiver(1, "q", 0)
+	p.send("q", used("placed"))
+	back := p.passingOn(1)
+	back.Sends = usedSends("q", "retried", "cancelled")
+	wantOutcome(t, p.commit(back), command.TxCommitted, "")
+	p.wantDepth("DLQ.q", 1, 0)
+	p.send("q", used("cancelled"))
+	p.wantDepth("DLQ.q", 1, 0)
+}

@@ -39,6 +39,7 @@ func (dt *duplicateTable) checkConflict(id checkedID) checkedID {
 	// No address has an empty name, so this is not the hash of any ID.
 	id.hash = hashDuplicateID("", false, binary.BigEndian.AppendUint64(id.hash[:], uint64(id.body)))
 	id.body = conflictBody
+	id.returns = false // the conflict must be remembered, even if its ID came back with the transaction
 	x := dt.find(id.hash)
 	id.known = x != nil && dt.cluster.wall.steady()-x.at < dt.windows[x.window].retention &&
 		!mutant.On(mutant.OtherBodyDiesAgain)
