@@ -36,6 +36,7 @@ func outranks(q *queue, e, x *entry, later bool) bool {
 	case cameBack(q, e) != cameBack(q, x):
 		return cameBack(q, x)
 	case !cameBack(q, e) || e.left[0] != q.name || x.left[0] != q.name || e.priority != x.priority:
+	case e.firstPlace == 0 || x.firstPlace == 0: // a conflict was never stored there
 	case e.firstBorn != 0 && x.firstBorn != 0 && e.firstBorn != x.firstBorn:
 		return e.firstBorn > x.firstBorn
 	case e.firstPlace != x.firstPlace:

@@ -366,6 +366,9 @@ func (m *model) setPolicy(o *op) string {
 				m.note("TTL change " + stateOf(e))
 			}
 			m.applyTTL(q, e)
+			if e.paused && m.hasDefaultRetries(q) {
+				m.note(undecided)
+			}
 			if e.backTo != 0 && m.backOffRules(q) != before.backOffRules(q) {
 				from, to := m.backOff(q, e)
 				e.backFrom, e.backTo = min(e.backFrom, from), min(e.backTo, to)
@@ -377,6 +380,13 @@ func (m *model) setPolicy(o *op) string {
 		}
 	}
 	return done
+}
+
+// hasDefaultRetries reports whether no policy names a queue's retries. Its messages then pause only after ten failures,
+// which no history has. One that has paused under an earlier policy takes turns with new ones, and expires as a dead
+// letter. The model has neither rule; retry_share_test.go and retry_default_test.go in package state check them.
+func (m *model) hasDefaultRetries(q *queue) bool {
+	return m.named(q.address, "max-failures") == nil && m.named(q.address, "redelivery-delay") == nil
 }
 
 func (m *model) backOffRules(q *queue) string {

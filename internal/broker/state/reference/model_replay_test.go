@@ -65,8 +65,7 @@ func (m *model) copyOf(old *entry, o *op) *entry {
 	marked.replay = o.n
 	e := &entry{
 		message: &marked, via: old.via, reason: old.reason, left: old.left, firstPlace: old.firstPlace,
-		firstBorn: old.firstBorn,
-		run:       old.run, parked: len(old.left) > 0 && old.left[len(old.left)-1] == o.to,
+		firstBorn: old.firstBorn, run: old.run,
 	}
 	if o.to != o.name {
 		e.via = append(slices.Clip(e.via), o.name)

@@ -297,6 +297,7 @@ func (m *model) giveBack(q *queue, e *entry, failed bool) {
 		m.expire(q, e)
 	case failed && m.number(q.address, "redelivery-delay") != 0:
 		e.backFrom, e.backTo = m.backOff(q, e)
+		e.paused = true
 	}
 }
 

@@ -36,6 +36,7 @@ type entry struct {
 	failures         int
 	attempts         int
 	count            int   // the delivery count: failures, and deliveries lost with a consumer
+	paused           bool  // it has been in back-off
 	grouped          bool  // it was delivered as a member of its group
 	rejectedBy       []int // consumers that do not get it again
 
@@ -249,6 +250,14 @@ var defaults = settings{
 
 // rule returns a setting for an address: that of the most specific policy that has it, or the default.
 func (m *model) rule(address, setting string) any {
+	if value := m.named(address, setting); value != nil {
+		return value
+	}
+	return defaults[setting]
+}
+
+// named is rule without the default.
+func (m *model) named(address, setting string) any {
 	patterns := [...]string{address, "", "#"}
 	switch {
 	case isDLQ(address):
@@ -263,7 +272,7 @@ func (m *model) rule(address, setting string) any {
 			return value
 		}
 	}
-	return defaults[setting]
+	return nil
 }
 
 func (m *model) number(address, setting string) int {
