@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"fmt"
 	"math"
 	"net/http"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 func listPolicySettings(_ *api, w http.ResponseWriter, r *http.Request) error {
@@ -16,11 +18,30 @@ func listPolicySettings(_ *api, w http.ResponseWriter, r *http.Request) error {
 	}))
 }
 
+// checkTimeUnits refuses a time without a unit, except 0. The command line and definitions files document plain
+// milliseconds, but a form does not, and max-ttl=30 would expire every message at once.
+func checkTimeUnits(assignments []string) error {
+	for _, assignment := range assignments {
+		name, text, _ := input.Assignment(assignment)
+		isTime := slices.ContainsFunc(command.Settings, func(s command.SettingInfo) bool {
+			return s.Name == name && s.Unit == command.UnitMilliseconds
+		})
+		n, _ := input.Number(text) // ParseAssignments judges everything that is not a plain number
+		if _, err := input.Duration(text); isTime && n > 0 && err != nil {
+			return fmt.Errorf("%w: %s %.100q: %w", adminapi.ErrSetting, name, text, err)
+		}
+	}
+	return nil
+}
+
 func previewPolicy(a *api, w http.ResponseWriter, r *http.Request) error {
 	var draft adminapi.PolicyDraft
 	var settings adminapi.Settings
 	pattern := r.PathValue("name")
 	err := bodyOf(r, &draft)
+	if err == nil {
+		err = checkTimeUnits(draft.Assignments)
+	}
 	if err == nil {
 		settings, err = adminapi.ParseAssignments(draft.Assignments)
 	}

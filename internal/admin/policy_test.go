@@ -73,6 +73,11 @@ func TestPolicyRequests(t *testing.T) {
 			detail: "refuse, hold, dead-letter, ring",
 		},
 		{
+			name: "a draft's time without a unit", method: "POST", path: "/api/v1/policies/a/preview", code: 400,
+			body:   `{"assignments":["max-messages=30","default-ttl=0","history=7d","max-ttl = 30"]}`,
+			detail: `max-ttl \"30\": the unit is missing`,
+		},
+		{
 			name: "no flag", method: "PUT", path: "/api/v1/policies/a", body: `{"exclusive":1}`, code: 400,
 			detail: "true or false",
 		},
@@ -80,6 +85,7 @@ func TestPolicyRequests(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			w := httptest.NewRecorder()
 			r := httptest.NewRequest(tc.method, "http://127.0.0.1:8161"+tc.path, strings.NewReader(tc.body))
+			r.Header.Set("Content-Type", "application/json")
 			Handler(Config{Dev: true, Node: &tc.node}).ServeHTTP(w, r)
 			if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.detail) {
 				t.Errorf("%d %s; want %d and %q", w.Code, w.Body, tc.code, tc.detail)

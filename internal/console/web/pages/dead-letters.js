@@ -47,7 +47,7 @@ async function askRetry({ name: queue, depth }, { groups, end }, group) {
   const description = group?.description;
   const limit = sum(chosen) + uncounted;
   ask({
-    title: `Retry ${count(group ? group.messages : limit, "dead letter")}`, label: "Retry",
+    title: `Retry ${uncounted > 0 ? "up to " : ""}${count(limit, "dead letter")}`, label: "Retry",
     loss: group?.reason === usedId ? doubling : targets.map((t) => t.warning).filter(Boolean).join("\n"),
     check: () => Promise.all(targets.map((said) => questionIfTargetChanged("Retry", said))),
     about: [`Each moves back to ${group?.from ?? "where it came from"}, and its failure count restarts at 0.`,

@@ -78,7 +78,7 @@ function askApply(want, plan, result) {
       rest = await remainder(want, plan);
       const now = removalsOf(rest);
       const changed = now.filter((item) => !said.includes(item));
-      const text = `What this deletes has changed, and is now:\n${listed([...new Set([...changed, ...now])])}`;
+      const text = `The list above is out of date. This now deletes:\n${listed([...new Set([...changed, ...now])])}`;
       return [changed.length > 0 ? new Question(text, "Apply and delete whatever is there", anyMessages) : undefined,
         questionIfWorse(plan.risk, rest.risk, "Apply")];
     },

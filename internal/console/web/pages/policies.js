@@ -57,7 +57,8 @@ export function riskText({ messages, addresses }) {
 /** @type {(said: API.Risk, now: API.Risk, verb: string) => Question | undefined} */
 export const questionIfWorse = (said, now, verb) =>
   (now.messages > said.messages
-    ? new Question(riskText(now), `${verb} and drop whatever is there`, "drop") : undefined);
+    ? new Question(`The earlier count is out of date. ${riskText(now)}`, `${verb} and drop whatever is there`, "drop")
+    : undefined);
 
 /**
  * @param {string} pattern

@@ -78,8 +78,10 @@ async function diagnosis(address) {
   /** @type {[API.Queue, API.Explanation, (setting: string, value: unknown) => string]} */
   const [q, why, text] = await Promise.all([get(["queues", address]), get(["queues", address, "why"]), settingTexts()]);
   const causes = why.reasons.filter((reason) => !why.route_notes?.includes(reason));
+  const granted = await permissionsOn(address);
   const reasons = causes.length > 0
-    ? padded(h("div", { class: "reasons" }, causes.map((text) => notice("info", sentence(text), buttonFor(text)))))
+    ? padded(h("div", { class: "reasons" },
+      causes.map((cause) => notice("info", sentence(cause), buttonFor(cause, granted)))))
     : empty("Nothing is waiting", q.depth > 0 && "Consumers are working on all of its messages.", "ok");
   const policy = why.settings.length === 0 ? empty("No policy applies", "Every setting has its default.", "policies")
     : table("Effective policy", [

@@ -1,6 +1,7 @@
 // The schedules, which send a message at recurring times.
 
-import { change, isInDoubt, request } from "../lib/api.js";
+import { change, request } from "../lib/api.js";
+import { sendOnce, unfinished } from "../lib/attempt.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { beginEdit } from "../lib/edit.js";
@@ -10,7 +11,7 @@ import { lacks, me } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
 import { list } from "../ui/list.js";
 import { badge, button, heading, mono, muted, name } from "../ui/parts.js";
-import { parseProperties, questionAfterDoubt } from "./send.js";
+import { parseProperties, questionAfterDoubt, questionIfJoined } from "./send.js";
 
 /** @import { Field, Values } from "../ui/form.js" */
 
@@ -59,6 +60,7 @@ function askAdd() {
     fields: [{ name: "name", label: "Name", required: true, placeholder: "nightly" }, ...fieldsOf()],
     command: (v) => command("schedule add", [v.name || "NAME"],
       { to: v.to, cron: v.cron, zone: v.zone, body: v.body, property: lines(v.properties) }),
+    check: async (v) => questionIfJoined(v.properties),
     run: (v) =>
       put(v.name, v, (body) => change("PUT", ["schedules", v.name], { body, headers: { "If-None-Match": "*" } })),
   });
@@ -78,6 +80,7 @@ async function askEdit(s) {
       to: v.to, cron: v.cron, zone: [v.zone], body: [v.body],
       property: [...removals(lines(v.properties)), ...lines(v.properties)],
     }),
+    check: async (v) => (v.properties === propertiesOf(old) ? undefined : questionIfJoined(v.properties)),
     run: (v) => put(s.name, v, edit.save, edit.data),
   });
 }
@@ -98,19 +101,18 @@ async function askTakeOver(s) {
 
 /** @param {API.Schedule} s */
 function askRun(s) {
-  const key = crypto.randomUUID();
-  let inDoubtSince = 0;
+  const message = [s.name, s.to];
   ask({
     title: `Run ${s.name} now`, label: "Run", about: `This sends one more message to ${s.to}, with an ID of its own.`,
-    command: () => command("schedule run", [s.name]),
-    check: async () => (inDoubtSince ? questionAfterDoubt(s.to, inDoubtSince) : undefined),
+    command: () => command("schedule run", [s.name], { key: unfinished(message)?.key }),
+    check: async () => {
+      const attempt = unfinished(message);
+      return attempt && questionAfterDoubt(s.to, attempt.since);
+    },
     run: async () => {
-      const began = Date.now();
       /** @type {API.ScheduleRun} */
-      const { id } = await change("POST", ["schedules", s.name, "run"], { query: { key } }).catch((error) => {
-        if (isInDoubt(error)) inDoubtSince ||= began;
-        throw error;
-      });
+      const { id } = await sendOnce(message,
+        ({ key }) => change("POST", ["schedules", s.name, "run"], { query: { key } }));
       return `The message ${id} was sent.`;
     },
   });

@@ -1,9 +1,10 @@
 // The form that sends a text message.
 
-import { change, isInDoubt, request, unless } from "../lib/api.js";
+import { change, request, unless } from "../lib/api.js";
+import { sendOnce, unfinished } from "../lib/attempt.js";
 import { command } from "../lib/command.js";
 import { h, patch } from "../lib/dom.js";
-import { lines } from "../lib/format.js";
+import { lines, moment } from "../lib/format.js";
 import { checkMajority } from "../lib/health.js";
 import { href, param } from "../lib/route.js";
 import { lacks, me, permissionsOn } from "../lib/session.js";
@@ -17,12 +18,23 @@ export const parseProperties = (text) => Object.fromEntries(lines(text).map((lin
   return [name.trim(), value.trim()];
 }));
 
+/** @param {string} text as for parseProperties */
+export function questionIfJoined(text) {
+  const [name, value] = Object.entries(parseProperties(text)).find(([, one]) => /\s[\p{L}\w.-]+\s*=/u.test(one)) ?? [];
+  return name ? new Question(`This is one property, ${name}, with the value “${value}”. ` +
+    "If you mean several, give each its own line.", "Keep it as one property") : undefined;
+}
+
+/** @type {(v: import("../ui/form.js").Values, key?: string) => string[]} the message ID and the duplicate ID */
+const idsOf = (v, key = "") => [v.id, v.duplicate].map((typed) => typed || (key && `ID:${key}`));
+
 /** @param {import("../ui/form.js").Values} v */
 function sendCommand(v) {
   const to = v.to || "QUEUE";
+  const [id, duplicate] = idsOf(v, unfinished(v)?.key);
   const flags = {
     property: lines(v.properties).map((line) => line.replace(/\s*=\s*/, "=")), // the command keeps such spaces
-    id: v.id, "duplicate-id": v.duplicate, "correlation-id": v.correlation, "reply-to": v.reply, priority: v.priority,
+    id, "duplicate-id": duplicate, "correlation-id": v.correlation, "reply-to": v.reply, priority: v.priority,
     group: v.group, ttl: v.ttl, delay: v.delay,
   };
   if (v.body) return command("msg send", [to, v.body], flags);
@@ -31,14 +43,14 @@ function sendCommand(v) {
 
 /**
  * @param {import("../ui/form.js").Values} v
- * @param {string} key the default of both IDs. The broker stores only one message for it.
+ * @param {string} key makes the default of both IDs. The broker stores only one message for it.
  */
 async function send(v, key) {
   if (!/^\d?$/.test(v.priority)) throw new Error("the priority must be 0 to 9");
-  const id = v.id || key;
+  const [id, duplicate] = idsOf(v, key);
   /** @type {Partial<API.TextMessage>} */
   const text = {
-    body: v.body, id, duplicate_id: v.duplicate || key, group_id: v.group, ttl: v.ttl, delay: v.delay,
+    body: v.body, id, duplicate_id: duplicate, group_id: v.group, ttl: v.ttl, delay: v.delay,
     correlation_id: v.correlation, reply_to: v.reply, priority: v.priority ? Number(v.priority) : undefined,
     properties: parseProperties(v.properties),
   };
@@ -99,43 +111,41 @@ async function remembers(address, since) {
  */
 export async function questionAfterDoubt(address, since) {
   return await remembers(address, since)
-    ? new Question("This message may have been sent. Another attempt has the same duplicate ID, so it is stored once.",
-      "Finish sending")
+    ? new Question(`This message may have been sent at ${moment(since)}. ` +
+      "Another attempt has the same duplicate ID, so it is stored once.", "Finish sending")
     : new Question(`It is unknown whether this message was stored, and ${address} may not recognize a repeat. ` +
       "If it was stored, another attempt is a second message.", "Send, and risk a second message");
 }
 
 /**
- * @param {import("../ui/form.js").Values} v the same as in the last attempt
- * @param {{since: number, isInDoubt: boolean}} last
+ * @param {import("../ui/form.js").Values} v
+ * @param {{values: string, since: number}} last the last message that the form has sent
  */
-async function questionOfRepeat(v, last) {
-  if (last.isInDoubt) return questionAfterDoubt(v.to, last.since);
+async function questionOf(v, last) {
+  const attempt = unfinished(v);
+  if (attempt) return questionAfterDoubt(v.to, attempt.since);
+  if (last.values !== JSON.stringify(v)) return questionIfJoined(v.properties);
   return v.duplicate && await remembers(v.to, last.since) ? undefined
     : new Question("This message has been sent already.", "Send it again");
 }
 
 export function sendPage() {
   const result = h("div", { role: "status" });
-  let last = { values: "", key: "", since: 0, isInDoubt: false };
+  let last = { values: "", since: 0 };
   return [
     heading("Send a message", { about: "It is confirmed once a majority of the nodes has it on disk." }),
     h("section", { class: "card narrow" }, padded(form({
       label: "Send", lacks: lacks("send", me.any_permissions), after: result, fields: fields(), command: sendCommand,
       submit: async (v, accepted) => {
         await checkMajority();
-        const values = JSON.stringify(v);
-        const question = last.values === values ? await questionOfRepeat(v, last) : undefined;
+        const question = await questionOf(v, last);
         if (question && !accepted.includes(question.subject)) return question;
         patch(result);
-        const attempt = last.values === values && (last.isInDoubt || v.duplicate) ? last
-          : { values, key: `ID:${crypto.randomUUID()}`, since: Date.now() };
-        const report = await send(v, attempt.key).catch((error) => {
-          if (isInDoubt(error)) last = { ...attempt, isInDoubt: true };
-          throw error;
-        });
-        last = { ...attempt, isInDoubt: false };
-        return patch(result, report);
+        return sendOnce(v, async ({ key, since }) => {
+          patch(result, await send(v, key));
+          const values = JSON.stringify(v);
+          if (last.values !== values || !v.duplicate) last = { values, since };
+        }, (key) => `In another node's console, send it with the duplicate ID ${idsOf(v, key)[1]}. `);
       },
     }))),
   ];

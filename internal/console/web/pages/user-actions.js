@@ -1,6 +1,6 @@
 // What an operator can do to users and roles. A password never appears in a command.
 
-import { change, get, request } from "../lib/api.js";
+import { change, get, request, unless } from "../lib/api.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
 import { beginEdit } from "../lib/edit.js";
@@ -169,9 +169,15 @@ export function askRemoveGrant(u, pattern) {
 export function askCreateToken(u) {
   ask({
     title: `Create an API token for ${u.name}`, label: "Create",
-    about: "It has the user's permissions, and replaces a token of the same name.",
+    about: "It has the user's permissions.",
     fields: [{ name: "name", label: "Name", required: true, half: true },
       { name: "lifetime", label: "Lifetime", value: "720h", half: true, hint: "Empty means until it is revoked." }],
+    check: async (v) => {
+      /** @type {{users: API.User[]}} */
+      const { users } = await get(["users"], { where: `name=${u.name}` });
+      return users[0]?.tokens?.some((t) => t.name === v.name) ? new Question(`${u.name} has a token ${v.name} ` +
+        "already. Scripts and console sessions that use it stop working.", "Replace the token") : undefined;
+    },
     command: (v) => command("token add", [u.name, v.name || "NAME"], { expires: v.lifetime }),
     run: async (v) => {
       /** @type {API.Token} */
@@ -214,6 +220,19 @@ function grantsOf(text) {
   return Object.fromEntries(grants);
 }
 
+/**
+ * Asks again before the user's own role loses manage. Only then can an edit of a role leave no administrator.
+ * @param {API.Role} role
+ * @param {Record<string, string[]>} kept its new grants
+ */
+async function questionIfOwn({ name, grants }, kept) {
+  const loses = Object.entries(grants ?? {}).some(([pattern, had]) =>
+    had?.includes("manage") && !kept[pattern]?.includes("manage"));
+  const own = loses && await unless(get(["users", me.user, "access"]), 400, 404);
+  return own?.roles?.includes(name) ? new Question("You have this role. If this takes manage on $cluster from every " +
+    "administrator, only a node's admin.token can give it back.", "Save anyway") : undefined;
+}
+
 /** @param {API.Role} [role] an existing one */
 export async function askSetRole(role) {
   const edit = role && await beginEdit(["roles", role.name]);
@@ -224,6 +243,7 @@ export async function askSetRole(role) {
       hint: `One pattern=permissions on each line. The permissions are ${permissions.join(", ")}.`,
       value: Object.entries(edit?.data.grants ?? {}).map(([pattern, granted]) => `${pattern}=${granted}`).join("\n"),
     }],
+    check: async (v) => role && questionIfOwn({ ...role, ...edit?.data }, grantsOf(v.grants)),
     command: (v) => command("role set", [role?.name ?? (v.name || "NAME"), ...lines(v.grants)], { new: !role }),
     run: async (v) => {
       const body = { grants: grantsOf(v.grants) };

@@ -4,6 +4,7 @@ import { problems } from "../lib/attention.js";
 import { h } from "../lib/dom.js";
 import { number, sentence } from "../lib/format.js";
 import { href, param, withParams } from "../lib/route.js";
+import { lacks, me } from "../lib/session.js";
 import { badge, card, muted, name, turn } from "./parts.js";
 import { terminal } from "./terminal.js";
 
@@ -16,28 +17,33 @@ export function reasonBadge(reason) {
   return badge(reason.replace("-", " "), isCritical ? "critical" : "warning");
 }
 
-/** @type {[RegExp, string][]} the commands that advice names, and where the console does the same */
+/**
+ * The commands that advice names, where the console does the same, and the permissions for that if not just manage.
+ * @type {[RegExp, string, string[]?][]}
+ */
 const buttons = [
   [/^(queue|topic) resume/, "“Resume” on the address's page"],
   [/^queue purge/, "“Purge” on the queue's page"],
   [/^(queue|topic|policy) update/, "“Set its policy” on the address's page"],
-  [/^(queue|topic) retry --dead-letter/, "“Dead-letter” in the address's list of failing messages"],
-  [/^(queue|topic) retry --body/, "“Correct” in the address's list of failing messages"],
+  [/^(queue|topic) retry --dead-letter/, "“Dead-letter” in the address's list of failing messages",
+    ["manage", "consume"]],
+  [/^(queue|topic) retry --body/, "“Correct” in the address's list of failing messages", ["manage", "send"]],
   [/^(queue|topic) retry/, "“Retry all now” on the address's page"],
   [/^sub resume/, "“Resume” in the topic's Subscriptions"],
   [/^sub purge/, "“Purge” in the topic's Subscriptions"],
-  [/^sub rm/, "“Delete” in the topic's Subscriptions"],
+  [/^sub rm/, "“Delete” in the topic's Subscriptions", ["delete"]],
   [/^conn close/, "“Close” in Connections"],
 ];
 
 /**
- * Names the button that does the same as the command in a piece of advice.
+ * Names the button that does the same as the command in a piece of advice, if the user may press it.
  * @param {string} [advice]
+ * @param {string[]} [granted] the permissions on the address; by default those on any address
  */
-export function buttonFor(advice = "") {
+export function buttonFor(advice = "", granted = me.any_permissions) {
   const [, words = ""] = advice.match(/(?:^|: )oncemq (.*)/) ?? [];
-  const [, place] = buttons.find(([pattern]) => pattern.test(words)) ?? [];
-  return place && muted(` Here, use ${place}.`);
+  const [, place, needs = ["manage"]] = buttons.find(([pattern]) => pattern.test(words)) ?? [];
+  return place && !needs.some((permission) => lacks(permission, granted)) && muted(` Here, use ${place}.`);
 }
 
 /** @param {API.Cure} cure */

@@ -95,8 +95,9 @@ export class Shell {
     const o = this.#overview;
     const self = o?.nodes.find((n) => n.node === o.status.node);
     const tone = this.#state === "ready" ? o?.health ?? "ok" : "critical";
+    const link = this.#state === "silent" ? "No answer from" : "Connected to";
     patch(this.#node, h("span", { class: `dot ${tone}` }),
-      muted(self ? `Connected to ${nodeName(self)}` : location.host, me.dev && " (dev)"));
+      muted(self ? `${link} ${nodeName(self)}` : location.host, me.dev && " (dev)"));
     patch(this.#banner, this.#trouble(), this.#suspension(), this.#insecurity());
   }
 

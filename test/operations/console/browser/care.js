@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { api, confirm, eventually, fill, longOnly, open, press, see, shoot } from "./harness.js";
+import { api, confirm, eventually, fill, logIn, longOnly, newPage, open, press, see, shell, shoot } from "./harness.js";
 import { call, clear, client, withQueues } from "./twins.js";
 
 /** @import { Page } from "playwright-core" */
@@ -61,11 +61,11 @@ function acceptanceTests(page) {
     await press(page, "Apply");
     await send("twin.q");
     await answer(page, "Apply");
-    assert.match(await nextQuestion(page), /up to 3 messages/);
+    assert.match(await nextQuestion(page), /earlier count is out of date.*up to 3 messages/);
     // The message arrives after the dialog has counted again.
     await page.route(/apply\?/, (route) => send("twin.to").then(() => route.continue()), { times: 1 });
     await answer(page, "Apply and drop whatever is there");
-    assert.match(await nextQuestion(page), /twin.to, with 2 messages/);
+    assert.match(await nextQuestion(page), /list above is out of date.*twin.to, with 2 messages/s);
     assert.deepEqual([await depth("twin.q"), await depth("twin.to")], [5, 2]);
     await answer(page, "Apply and delete whatever is there");
     assert.deepEqual([await nextQuestion(page), await depth("twin.to")], ["", undefined]);
@@ -128,7 +128,7 @@ function doubtTests(page) {
       await withQueues()();
       assert.deepEqual((await call("PUT", "policies/twin.q", policy)).settings, policy);
       await open(page, "send?to=twin.q");
-      await fill(page, values);
+      await fill(page, { ...values, body: cause }); // the attempt stays unfinished
       await loseAnswer(page, /messages\?/);
       await press(page, "Send");
       await see(page, "does not answer");
@@ -164,6 +164,169 @@ function doubtTests(page) {
     await answer(page, "Copy");
     assert.match(await nextQuestion(page), /close this dialog/);
     assert.equal(await depth("twin.to"), 1);
+  });
+}
+
+/** @param {Page} page */
+function unfinishedTests(page) {
+  const newLogin = async () => {
+    await page.click("text=Log out");
+    await page.getByLabel("Password").waitFor();
+    await page.reload();
+    await logIn(page, "admin");
+  };
+  const stored = () => page.evaluate(() => JSON.stringify({ ...localStorage }));
+
+  it("finishes a schedule's run after a new login, also with its command", longOnly, async () => {
+    await withQueues()();
+    await call("PUT", "schedules/twin", { to: "twin.q", cron: "0 2 29 2 *" });
+    await open(page, "schedules");
+    await press(page, "Run now", "twin");
+    await loseAnswer(page, /run\?/);
+    await answer(page, "Run");
+    assert.match(await nextQuestion(page), /confirm again here, or run the command above/);
+    const line = await page.innerText("dialog .terminal code");
+    assert.match(line, /schedule run twin --key \S+/);
+    await shell(line);
+    await answer(page, "Cancel");
+    await newLogin();
+    await open(page, "schedules");
+    await press(page, "Run now", "twin");
+    await answer(page, "Run");
+    assert.match(await nextQuestion(page), /may have been sent/);
+    await answer(page, "Finish sending");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.q")], ["", 1]);
+    await press(page, "Run now", "twin");
+    await answer(page, "Run");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.q")], ["", 2]);
+  });
+
+  it("finishes a send after a reload during its request, a refused repeat and a new login", longOnly, async () => {
+    await withQueues()();
+    const before = await stored();
+    const repeat = async () => {
+      await open(page, "send?to=twin.q");
+      await fill(page, { body: "a secret" });
+      await press(page, "Send");
+    };
+    await page.route(/messages\?/, (route) => route.fetch(), { times: 1 }); // the page gets no answer
+    await repeat();
+    await eventually(async () => assert.equal(await depth("twin.q"), 1));
+    assert.doesNotMatch(await stored(), /a secret/);
+    await page.reload();
+    await see(page, "Log out");
+    await repeat();
+    await see(page, "may have been sent", "main .problem");
+    await page.route(/messages\?/, (route) => route.fulfill({ status: 403, body: "not now" }), { times: 1 });
+    await press(page, "Finish sending");
+    await see(page, "Not now");
+    await newLogin();
+    await repeat();
+    await press(page, "Finish sending");
+    await see(page, "The last attempt had stored it");
+    const attempts = (/** @type {string} */ text) => text.split("oncemq-attempt").length;
+    assert.deepEqual([await depth("twin.q"), attempts(await stored())], [1, attempts(before)]);
+  });
+
+  for (const body of ["it's 5 €\nand more", ""]) {
+    it(`says how other nodes finish a send of ${body.length} characters`, longOnly, async (t) => {
+      await withQueues()();
+      const values = { body, properties: "n=2", ttl: "1h" };
+      await open(page, "send?to=twin.q");
+      await fill(page, values);
+      await loseAnswer(page, /messages\?/);
+      await press(page, "Send");
+      await see(page, "confirm again here", "main .problem");
+      await shoot(page, "send-in-doubt");
+      const [, duplicate] = /with the duplicate ID (\S+)\./.exec(await page.innerText("main .problem")) ?? [];
+      const line = await page.innerText("main .terminal code");
+      assert.ok(line.includes(`--id ${duplicate} --duplicate-id ${duplicate}`), line);
+      assert.match(await shell(line), /is a duplicate/);
+      const other = await newPage();
+      t.after(() => other.close());
+      await logIn(other, "admin", 2);
+      await open(other, "send?to=twin.q");
+      await fill(other, { ...values, duplicate });
+      await press(other, "Send");
+      await see(other, "was not stored again");
+      assert.deepEqual([await depth("twin.q"), await depth("DLQ.twin.q")], [1, undefined]);
+    });
+  }
+}
+
+/** @param {Page} page */
+function meaningTests(page) {
+  it("refuses a policy's time without a unit, and saves the times that its form shows", longOnly, async () => {
+    await withQueues()();
+    const settings = { "max-ttl": 30, "default-ttl": 0, "redelivery-delay": 1500 };
+    await call("PUT", "policies/twin.q", settings);
+    await open(page, "queues/twin.q");
+    await press(page, "Set its policy");
+    const shown = await page.inputValue("dialog textarea");
+    await confirm(page, { values: { settings: "max-ttl=30" }, command: "policy set" });
+    assert.match(await nextQuestion(page), /max-ttl "30": the unit is missing/);
+    await confirm(page, { values: { settings: `${shown}\nmax-messages=30` }, command: "=30ms", reports: "was saved" });
+    assert.deepEqual((await api("policies/twin.q")).settings, { ...settings, "max-messages": 30 });
+  });
+
+  it("asks whether several properties on a line are one", longOnly, async () => {
+    await withQueues()();
+    const properties = "region=EU total=5";
+    await open(page, "send?to=twin.q");
+    await fill(page, { properties });
+    await press(page, "Send");
+    await page.locator("main form [aria-disabled]").waitFor({ state: "detached" });
+    assert.match(await page.innerText("main .problem"), /one property, region, with the value “EU total=5”/);
+    await press(page, "Keep it as one property");
+    await see(page, "Sent as");
+    await open(page, "schedules");
+    await press(page, "Add a schedule");
+    const values = { name: "twin", to: "twin.q", cron: "0 2 29 2 *", properties };
+    await confirm(page, { values, command: "schedule add" });
+    assert.match(await nextQuestion(page), /one property/);
+    await confirm(page, { command: "schedule add", reports: "was added" });
+    await press(page, "Edit", "twin");
+    await confirm(page, { values: { cron: "0 3 29 2 *" }, command: "schedule set" });
+    assert.equal(await nextQuestion(page), "");
+    await press(page, "Edit", "twin");
+    await confirm(page, { values: { properties: "a=1 b=2" }, command: "schedule set" });
+    assert.match(await nextQuestion(page), /one property/);
+  });
+
+  it("names the most that a retry moves if some dead letters are not counted", longOnly, async (t) => {
+    await withQueues("reject")();
+    t.after(() => page.unrouteAll({ behavior: "wait" }));
+    await page.route(/queues\/DLQ.twin.q(\/dead-letters)?\?/, async (route) => {
+      const real = await (await route.fetch()).json();
+      const groups = real.groups && [{ ...real.groups[0], messages: 10_000 }];
+      await route.fulfill({ json: { ...real, depth: 40_000, groups } });
+    });
+    await open(page, "dead-letters/DLQ.twin.q");
+    await press(page, "Retry", "10,000");
+    assert.equal(await page.innerText("dialog h2"), "Retry up to 40,000 dead letters");
+  });
+
+  it("asks before a new token ends one of the same name", longOnly, async () => {
+    await clear();
+    await call("PUT", "users/twin", { password: null });
+    await open(page, "users/user/twin");
+    await press(page, "Create a token");
+    await call("POST", "users/twin/tokens/ci");
+    await confirm(page, { values: { name: "ci" }, command: "token add" });
+    assert.match(await nextQuestion(page), /has a token ci already/);
+    await answer(page, "Replace the token");
+    await see(page, "Copy it now", "dialog");
+  });
+
+  it("asks before an administrator's own role loses manage", longOnly, async (t) => {
+    const access = await api("users/admin/access");
+    t.after(() => call("PUT", "users/admin/access", access));
+    await call("PUT", "roles/twin", { grants: { $cluster: ["manage", "view"] } });
+    await call("PUT", "users/admin/access", { ...access, roles: ["twin"] });
+    await open(page, "users/roles?search=twin");
+    await press(page, "Edit", "twin");
+    await confirm(page, { values: { grants: "$cluster=view" }, command: "role set twin" });
+    assert.match(await nextQuestion(page), /You have this role/);
   });
 }
 
@@ -300,7 +463,8 @@ function definitionTests(page) {
 
 /** @param {Page} page */
 export function careTests(page) {
-  for (const tests of [lossTests, acceptanceTests, doubtTests, repeatTests, definitionTests]) tests(page);
+  const all = [lossTests, acceptanceTests, doubtTests, unfinishedTests, meaningTests, repeatTests, definitionTests];
+  for (const tests of all) tests(page);
   it("asks before the only administrator gives up that role", async () => {
     await clear();
     await open(page, "users/user/admin");

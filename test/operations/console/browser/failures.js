@@ -61,6 +61,7 @@ export function failureTests(page) {
     if (!long) await refresh(page);
     await see(page, "This node does not answer", ".banner");
     await see(page, "watcher", ".region.old");
+    await see(page, "No answer from mq1", ".account");
     await see(page, "Open mq2", ".banner");
   });
 }
