@@ -214,7 +214,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	n.mu.Unlock()
 	var last error
 	for {
-		if _, last = ask(ctx, n, adminapi.CheckReady()); last == nil {
+		if last = n.checkReady(ctx); last == nil {
 			return nil
 		}
 		select {
@@ -248,6 +248,12 @@ func (n *Node) Queue(ctx context.Context, name string) (q adminapi.Queue, exists
 		return q, false, nil
 	}
 	return q, err == nil, err
+}
+
+func (n *Node) checkReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return adminapi.CheckReady().Run(ctx, adminapi.Client{Addr: n.Admin}) // the status says everything
 }
 
 // callTimeout limits each admin request, because a paused node never answers.
