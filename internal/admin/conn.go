@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"sort"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
@@ -13,18 +14,36 @@ import (
 	"github.com/oncemq/oncemq/internal/security/auth"
 )
 
+// temporaryConsumers counts each connection's consumers of temporary addresses. The list of consumers is sorted by
+// address, so it reads only that part.
+func temporaryConsumers(v *state.View, now int64) map[command.ConnID]int {
+	_, total := v.LinksPage(state.Page{}, now)
+	firstFrom := func(address string) int {
+		return sort.Search(total, func(i int) bool {
+			one, _ := v.LinksPage(state.Page{Offset: i, Limit: 1}, now)
+			return one[0].Address >= address
+		})
+	}
+	counts := map[command.ConnID]int{}
+	for _, prefix := range []string{command.TemporaryQueuePrefix, command.TemporaryTopicPrefix} {
+		first, end := firstFrom(prefix), firstFrom(prefix+"\xff") // no UTF-8 name has that byte
+		links, _ := v.LinksPage(state.Page{Offset: first, Limit: end - first}, now)
+		for i := range links {
+			counts[links[i].Conn.Conn]++
+		}
+	}
+	return counts
+}
+
 func (a *api) listConnections(w http.ResponseWriter, r *http.Request) error {
 	current := map[string]auth.PasswordID{} // by user
-	names, temporary := map[command.NodeID]string{}, map[command.ConnID]int{}
+	names := map[command.NodeID]string{}
+	var temporary map[command.ConnID]int
 	found, err := read(a, r, func(v *state.View) []state.ConnInfo {
 		for _, m := range v.Members() {
 			names[m.ID] = m.Name
 		}
-		for _, l := range v.Links(a.now().UnixMilli()) {
-			if command.IsTemporary(l.Address) {
-				temporary[l.Conn.Conn]++
-			}
-		}
+		temporary = temporaryConsumers(v, a.now().UnixMilli())
 		all := v.Connections()
 		for i := range all {
 			if name := all[i].Principal; current[name] == 0 {
