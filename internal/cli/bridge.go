@@ -60,9 +60,14 @@ the messages that crossed since its backup, and the bridge cannot send them agai
 END is a name from "oncemq bridge ends". The messages that it holds return to their queue, although
 some may have crossed. Its subscription is deleted, with the messages that wait in it.
 If the bridge comes back, it halts.`, func(c *call) error {
-			found, err := list(c, adminapi.ListBridgeEnds(), adminapi.Is(&f.Name, c.args[0]))
-			if err == nil && len(found) == 0 {
-				return fmt.Errorf("%w end %s; see oncemq bridge ends", errNoItem, quoteIfUnsafe(c.args[0]))
+			if c.is("dry-run") { // which never reaches the node's own check
+				found, err := list(c, adminapi.ListBridgeEnds(), adminapi.Is(&f.Name, c.args[0]))
+				if err != nil {
+					return err
+				}
+				if len(found) == 0 {
+					return fmt.Errorf("%w bridge end %s; see oncemq bridge ends", errNoItem, quoteIfUnsafe(c.args[0]))
+				}
 			}
 			question := fmt.Sprintf("Forget what bridge %s has moved, and delete its subscription", c.args[0])
 			sub := adminapi.FieldsOf[adminapi.Subscription]()

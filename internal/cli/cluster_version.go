@@ -65,8 +65,8 @@ func finalize(c *call) error {
 	})
 }
 
-// checkAnsweredByNewNode reports the members that hold an upgrade back. One of them sees nothing wrong with a request to
-// finalize, because it is at its highest level.
+// checkAnsweredByNewNode reports the members that hold an upgrade back. One of them sees nothing wrong with a request
+// to finalize, because it is at its highest level.
 func (c *call) checkAnsweredByNewNode(done adminapi.Finalized) error {
 	cl, _ := ask(c, adminapi.GetCluster()) // finalizing needs no permission to view
 	var behind []string
