@@ -75,7 +75,7 @@ func (x *workSearch) visitWaiting(delays delayIndex) {
 	for at, next := range s.address.nextSeq {
 		visitSet(returned, next, x.visitWork)
 		from := uint64(0)
-		if s.groups != nil {
+		if s.groups != nil && !x.onlyLacksConsumers() { // the index leaves out a group that waits for a retry
 			visitSet(s.groups.unowned, next, x.visitWork)
 			from = s.groups.scan[at]
 		}
@@ -134,12 +134,14 @@ func (x *workSearch) visitWork(seq uint64) bool {
 
 // isHeldUp reports whether the waiting messages of a group must let an earlier one finish first. 0 is no group.
 func (x *workSearch) isHeldUp(id uint32) bool {
-	if id == 0 || x.s.groups == nil || !x.view.policies.groupsWait(x.s.address) {
+	if id == 0 || x.s.groups == nil || !x.view.policies.groupsWait(x.s.address) || x.onlyLacksConsumers() {
 		return false
-	}
-	if len(x.s.links) == 0 && !x.view.policies.serial(x.s.address) {
-		return false // the failure is not why they wait
 	}
 	g := x.s.groups.byID[id]
 	return x.halted[id] || g.isHalted() || (g != nil && x.failing.Has(g.first))
+}
+
+// onlyLacksConsumers reports whether messages wait for a consumer, and not for a failure in their group.
+func (x *workSearch) onlyLacksConsumers() bool {
+	return len(x.s.links) == 0 && !x.view.policies.serial(x.s.address)
 }
