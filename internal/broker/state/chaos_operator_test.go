@@ -15,10 +15,10 @@ var operatorCommands = []generator{
 		}
 	}),
 	weighted(3, func(c *chaos, p *peer) *command.QueueDelete {
-		return &command.QueueDelete{Conn: pick(c, 0, p.id), Name: c.queue()}
+		return &command.QueueDelete{Conn: pick(c, 0, p.id), Name: c.queue(), Allowed: c.allowance()}
 	}),
 	weighted(10, func(c *chaos, p *peer) *command.QueuePurge {
-		return &command.QueuePurge{Conn: pick(c, 0, p.id), Name: c.queueOrHistory()}
+		return &command.QueuePurge{Conn: pick(c, 0, p.id), Name: c.queueOrHistory(), Allowed: c.allowance()}
 	}),
 	weighted(3, func(c *chaos, _ *peer) *command.QueuePause {
 		return &command.QueuePause{Name: c.queue(), Paused: c.chance(30)}
@@ -32,7 +32,8 @@ var operatorCommands = []generator{
 	}),
 	weighted(8, func(c *chaos, _ *peer) *command.SubscriptionChange {
 		topic, id := c.subscriptionID()
-		return &command.SubscriptionChange{Topic: topic, ID: id, Action: command.SubscriptionAction(c.n(5))}
+		action := command.SubscriptionAction(c.n(5))
+		return &command.SubscriptionChange{Topic: topic, ID: id, Action: action, Allowed: c.allowance()}
 	}),
 	weighted(4, func(c *chaos, _ *peer) *command.SubscriptionTransfer {
 		topic, id := c.subscriptionID()
@@ -47,12 +48,15 @@ var operatorCommands = []generator{
 	weighted(12, (*chaos).replayStep),
 	weighted(2, func(c *chaos, _ *peer) *command.DuplicatesClear { return &command.DuplicatesClear{Address: c.queue()} }),
 	weighted(25, (*chaos).policyPut),
-	weighted(4, func(c *chaos, _ *peer) *command.PolicyDelete { return &command.PolicyDelete{Pattern: c.pattern()} }),
+	weighted(4, func(c *chaos, _ *peer) *command.PolicyDelete {
+		pattern := c.pattern()
+		return &command.PolicyDelete{Pattern: pattern, Expects: c.expectation(c.m.policies.fingerprint(pattern))}
+	}),
 	weighted(4, func(c *chaos, _ *peer) *command.SchedulePut {
-		owner := onlyIf(c.chance(30), c.user())
+		name, owner := pick(c, "s0", "s1"), onlyIf(c.chance(30), c.user())
 		return &command.SchedulePut{
-			Schedule: command.Schedule{Name: pick(c, "s0", "s1"), To: c.target(), Cron: pick(c, "a", "b"), Owner: owner},
-			OnlyNew:  c.chance(10), By: onlyIf(c.chance(50), owner),
+			Schedule: command.Schedule{Name: name, To: c.target(), Cron: pick(c, "a", "b"), Owner: owner},
+			OnlyNew:  c.chance(10), By: onlyIf(c.chance(50), owner), Expects: c.expectation(c.m.crontab.fingerprint(name)),
 		}
 	}),
 	weighted(4, func(c *chaos, _ *peer) *command.ScheduleChange {
@@ -95,6 +99,24 @@ var operatorCommands = []generator{
 }
 
 func (c *chaos) caller() string { return onlyIf(c.chance(40), c.user()) }
+
+// hasGuard reports whether a command is to depend on what its operator has read.
+func (c *chaos) hasGuard() bool { return c.m.cluster.level.number >= command.Level11 && c.chance(20) }
+
+func (c *chaos) allowance() command.Allowance {
+	if !c.hasGuard() {
+		return 0
+	}
+	return command.AtMost(pick[uint64](c, 0, 3, 1000))
+}
+
+// expectation returns no fingerprint, the present one, or one that may be stale.
+func (c *chaos) expectation(present command.Fingerprint) command.Fingerprint {
+	if !c.hasGuard() {
+		return 0
+	}
+	return pick(c, present, present, command.Undefined, command.PolicyFingerprint(nil))
+}
 
 func (c *chaos) queueOrHistory() string {
 	if c.trait("erasures", 10) {
@@ -170,6 +192,7 @@ func (c *chaos) replayStep(*peer) *command.ReplayStep {
 
 func (c *chaos) policyPut(*peer) *command.PolicyPut {
 	put := &command.PolicyPut{Pattern: c.pattern()}
+	put.Expects = c.expectation(c.m.policies.fingerprint(put.Pattern))
 	for _, info := range command.Settings {
 		alone := &command.PolicyPut{Values: []command.PolicyValue{{Setting: info.Setting}}}
 		if command.LevelOf(alone) <= c.m.cluster.level.number && c.trait(info.Name, 25) {
@@ -188,6 +211,7 @@ func (c *chaos) routePut(*peer) *command.RoutePut {
 		OnlyNew: c.chance(10), By: owner, Replaces: onlyIf(c.chance(10), c.routeName()),
 	}
 	put.Filter, put.Route.Selector = c.selector()
+	put.Expects = c.expectation(c.m.routes.fingerprint(put.Route.Name))
 	return put
 }
 
