@@ -176,7 +176,7 @@ func clusterCommands() []operation {
 		}),
 		entry("NodeRoom", 0, func(b *broker) command.Command { return &command.NodeRoom{Node: 1, Memory: 1<<40 + b.next()} }),
 		entry("Digest", 0, func(b *broker) command.Command { return &command.Digest{Node: 1, Index: b.next(), Sum: 1} }),
-		entry("SetTime", 0, func(b *broker) command.Command { return &command.SetTime{Wall: b.Now} }),
+		entry("SetTime", schedules, func(b *broker) command.Command { return &command.SetTime{Wall: b.Now} }),
 		entry("BackupRecord", 0, func(b *broker) command.Command {
 			id, timeline, _ := b.Machine.Cluster()
 			return &command.BackupRecord{Cluster: id, Timeline: uint64(timeline), Created: b.Now}
