@@ -50,6 +50,7 @@ rest) # each package that no other step has, so that a new one is never left out
 	long_form "$(by_night 3 1)" $packages
 	;;
 unit-long)
+	needs .cache/bin/promtool
 	long .cache/report unit steps frames without-race
 	;;
 race-long)
