@@ -56,7 +56,7 @@ func messages(c *ClientWithResponses) {
 	want(lines.Decode(&m) == nil && lines.Decode(&slice) == nil, "decoding a slice", browsed)
 	want(*m.Position > math.MaxInt64 && bytes.Equal(*m.Encoded, urgent), "browsing", browsed)
 
-	move := Move{Life: slice.Life, Positions: &[]uint64{*m.Position}, To: new("to")}
+	move := Move{Incarnation: slice.Incarnation, Positions: &[]uint64{*m.Position}, To: new("to")}
 	moved := must(c.MoveMessagesWithResponse(ctx, "from", nil, move))
 	want(moved.JSON2XX != nil && *moved.JSON2XX.Messages == 1, "moving", moved.Body)
 
@@ -71,7 +71,7 @@ func messages(c *ClientWithResponses) {
 }
 
 func users(c *ClientWithResponses) {
-	added := must(c.PutUserWithResponse(ctx, "shop", PasswordBody{Password: nil}))
+	added := must(c.PutUserWithResponse(ctx, "shop", nil, PasswordBody{Password: nil}))
 	want(added.JSON2XX != nil, "a user whose password is null", added.Body)
 	const large int64 = 5 << 40
 	set := must(c.PutUserAccessWithResponse(ctx, "shop", Access{Limits: &Limits{StoredBytes: new(large)}}))
