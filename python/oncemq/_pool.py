@@ -183,6 +183,11 @@ class BorrowedSession:
         """Queue a job that nobody waits for. run must have been called before. The next caller logs its lines."""
         self._runner.submit(Job(self._runner.session, action, self._claim.over, None))
 
+    def post_from_routine(self, action: Callable[[Job], Awaitable[None]]) -> None:
+        """Like post, for the session's own routine, which must not be resumed while it runs."""
+        self._runner.jobs.append(Job(self._runner.session, action, self._claim.over, None))
+        self._runner.driver.wake(None)
+
     def has_later_job(self) -> bool:
         """Tell a running job whether another waits behind it."""
         return len(self._runner.jobs) > 1

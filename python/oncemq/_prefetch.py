@@ -9,8 +9,8 @@ from ._driver import sleep
 from ._errors import Error
 from ._message import Message
 from ._pool import BorrowedSession, Job, nothing
-from ._running import Running
-from ._session import Outcome
+from ._running import Call, Running
+from ._session import Outcome, Session
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
 from ._worker import Bind, Stopping, Worker
@@ -86,6 +86,8 @@ class PrefetchingWorker(Worker):
 
     def _stale(self) -> bool:
         """Return whether the buffer, which has a message, must go back."""
+        if self._restart:  # a job may be emptying it
+            return True
         received = self._buffer[0][0]
         expired = self._window > 1 and time.monotonic() + self._unread_for > received.arrived + received.expires_in
         if expired or not self._connection or self._connection.wire.closed():
@@ -118,6 +120,18 @@ class PrefetchingWorker(Worker):
         if job.session.connection:
             job.session.connection.give_back([received for received, _ in self._buffer], None)
         self._buffer.clear()
+
+    def _watch(self, session: Session) -> None:
+        """Also return the buffer of a slow handler, so that other workers need not wait for its end."""
+        super()._watch(session)
+        call = self._call
+        if call and self._window > 1 and not self._restart and time.monotonic() > call.subject.arrived + _SLOW:
+            self._restart = True  # from here on, only jobs touch the buffer, unless that handler has just ended
+            self._borrowed.post_from_routine(lambda job: self._release_behind(call, job))
+
+    async def _release_behind(self, call: Call, job: Job) -> None:
+        if call is self._call:
+            await self._release(job)
 
     async def _sleep(self, seconds: float) -> None:
         await self._borrowed.run(self._release)
