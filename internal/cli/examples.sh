@@ -146,7 +146,9 @@ oncemq bridge rm keep
 oncemq bridge rm to-eu --force
 	oncemq check node --wait 1m # the missing secret has raised an alarm
 oncemq bridge ends
+	set +e # no other cluster has a bridge to this one
 oncemq bridge release from-us@3f9a1c07b2e4 --dry-run
+	set -e; says 'no bridge end from-us.*exit 1' oncemq bridge release from-us@3f9a1c07b2e4 --dry-run
 oncemq sub create prices audit --user shop --selector "region = 'EU'"
 oncemq sub transfer prices audit app.example.org
 	oncemq sub transfer prices audit shop
