@@ -144,4 +144,10 @@ func TestSettingsRoundTrip(t *testing.T) {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
+	for _, first := range []string{"history=1h", "max-messages=5", "when-full=ring", "dead-letter-address=failed"} {
+		_, err := adminapi.ParseAssignments([]string{first + " max-failures=1"})
+		if err == nil || !strings.Contains(err.Error(), "contains the setting max-failures") {
+			t.Errorf("%s before another setting: %v", first, err)
+		}
+	}
 }

@@ -44,7 +44,7 @@ func ReadSetting(name, text string) (v any, err error) {
 	}
 	switch info.Kind {
 	case command.SettingText:
-		v, err = text, cmp.Or(input.CheckUTF8(text), checkOneSetting(text))
+		v, err = text, input.CheckUTF8(text)
 	case command.SettingChoice:
 		v = strings.ToLower(input.Clean(text))
 	case command.SettingFlag:
@@ -54,14 +54,14 @@ func ReadSetting(name, text string) (v any, err error) {
 	case command.SettingNumber:
 		v, err = readNumber(info, text)
 	}
-	if err != nil {
+	if err = cmp.Or(checkOneSetting(text), err); err != nil {
 		return nil, fmt.Errorf("%w: %s %.100q: %w", ErrSetting, name, text, err)
 	}
 	_, err = parseSetting(info, v)
 	return v, err
 }
 
-// checkOneSetting refuses a text value into which the next setting has slipped.
+// checkOneSetting refuses a value into which the next setting has slipped.
 func checkOneSetting(text string) error {
 	separates := func(c rune) bool { return unicode.IsSpace(c) || c == ',' || c == ';' }
 	for _, word := range strings.FieldsFunc(text, separates) {
