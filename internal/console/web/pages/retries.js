@@ -7,10 +7,22 @@ import { count, duration, moment, number } from "../lib/format.js";
 import { href, param, withParams } from "../lib/route.js";
 import { lacks, permissionsOn } from "../lib/session.js";
 import { ask } from "../ui/dialog.js";
+import { Question } from "../ui/form.js";
 import { pageLinks } from "../ui/list.js";
 import { button, card, facts, muted, name, padded, turn } from "../ui/parts.js";
 import { figure, table } from "../ui/table.js";
 import { askCorrectOnHold } from "./correct.js";
+
+/**
+ * @param {API.Queue} q
+ * @param {number} said how many messages the dialog has said to wait
+ */
+async function questionIfMore(q, said) {
+  /** @type {API.Explanation} */
+  const { retrying = 0, on_hold: onHold = 0 } = await get(["queues", q.name, "why"]);
+  if (retrying + onHold <= said) return undefined;
+  return new Question(`${count(retrying + onHold, "message")} wait now.`, "Retry whatever waits", "any retries");
+}
 
 /**
  * @param {API.Queue} q
@@ -23,6 +35,7 @@ function askRetry(q, messages, id) {
     about: "A message that fails again has used one more of its attempts, and waits as before. " +
       "One that is on hold starts again with all its attempts.",
     command: () => command(`${q.kind} retry`, [q.name], { id }),
+    check: async () => (id ? undefined : questionIfMore(q, messages)),
     run: async () => {
       let total = 0;
       let after = "";

@@ -1,6 +1,6 @@
 // The schedules, which send a message at recurring times.
 
-import { change, request } from "../lib/api.js";
+import { change, get, request } from "../lib/api.js";
 import { sendOnce, unfinished } from "../lib/attempt.js";
 import { command } from "../lib/command.js";
 import { h } from "../lib/dom.js";
@@ -51,7 +51,11 @@ async function put(title, v, save, old) {
   const properties = v.properties === propertiesOf(old) ? old?.properties : parseProperties(v.properties);
   const body = { to: v.to, cron: v.cron, zone: v.zone, body: v.body, properties, owner: old?.owner };
   const { next } = await save(body);
-  return `The schedule ${title} was ${old ? "changed" : "added"}. Its next times are ${next.map(moment).join(", ")}.`;
+  const done = `The schedule ${title} was ${old ? "changed" : "added"}.`;
+  // It is saved, so a failure of this look must not read as one of the save.
+  const paused = await get(["schedules"], { where: [`name=${title}`, "state=paused"] }).catch(() => undefined);
+  if (!paused) return done;
+  return `${done} ${paused.total ? "It is paused." : `Its next times are ${next.map(moment).join(", ")}.`}`;
 }
 
 function askAdd() {
@@ -107,6 +111,8 @@ function askRun(s) {
     command: () => command("schedule run", [s.name], { key: unfinished(message)?.key }),
     check: async () => {
       const attempt = unfinished(message);
+      const { data: { to } } = await request("GET", ["schedules", s.name]);
+      if (to !== s.to) throw new Error(`the schedule sends to ${to} now; close this dialog, and look at it again`);
       return attempt && questionAfterDoubt(s.to, attempt.since);
     },
     run: async () => {

@@ -6,7 +6,7 @@ import { checkMajority } from "../lib/health.js";
 import { reload } from "../lib/live.js";
 import { form, Question } from "./form.js";
 import { button, notice } from "./parts.js";
-import { toast } from "./toast.js";
+import { toast, toastAlso } from "./toast.js";
 
 /** @import { Content } from "../lib/dom.js" */
 /** @import { Field, Values } from "./form.js" */
@@ -30,6 +30,9 @@ import { toast } from "./toast.js";
 
 /** The subject of the only question whose acceptance sets takesAll. */
 export const anyMessages = "any number of messages";
+
+/** Without it, a repeat that finds nothing left to do would read as if nothing had happened. */
+const afterDoubt = "An earlier attempt got no answer, and may have done some or all of this already";
 
 /**
  * Opens a modal dialog, which is removed when it closes.
@@ -55,7 +58,8 @@ export function dialog(title, content) {
 function submitOf({ check, run, adds, stops }, cancel, close) {
   let inDoubt = false;
   return async (values, accepted) => {
-    if (inDoubt) throw new Error("the last attempt may have taken effect; close this dialog, and check first");
+    const isRepeat = inDoubt;
+    if (adds && isRepeat) throw new Error("the last attempt may have taken effect; close this dialog, and check first");
     const nextQuestion = async () =>
       [await check?.(values, accepted)].flat().find((question) => question && !accepted.includes(question.subject));
     cancel.disabled = true;
@@ -65,12 +69,14 @@ function submitOf({ check, run, adds, stops }, cancel, close) {
       if (question) return question;
       cancel.disabled = !stops;
       const report = await run(values, accepted.includes(anyMessages)).catch(async (error) => {
-        inDoubt = Boolean(adds) && isInDoubt(error);
+        inDoubt ||= isInDoubt(error);
+        if (isRepeat && !isInDoubt(error)) error.message += `. ${afterDoubt}`;
         return (error.status === 412 && await nextQuestion()) || Promise.reject(error);
       });
       if (report instanceof Question) return report;
       close();
       if (report) toast(report);
+      if (isRepeat) toastAlso(`${afterDoubt}.`);
     } finally {
       cancel.disabled = false;
     }

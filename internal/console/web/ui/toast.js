@@ -12,8 +12,18 @@ export const toasts = h("div", { class: "toasts", role: "status" });
  * @param {import("./parts.js").Tone} [tone]
  */
 export function toast(text, tone = "ok") {
+  toasts.replaceChildren();
+  toastAlso(text, tone);
+}
+
+/**
+ * Adds a report to those that are shown.
+ * @param {string} text
+ * @param {import("./parts.js").Tone} [tone]
+ */
+export function toastAlso(text, tone = "info") {
   const stays = tone === "critical";
   const report = notice(tone, text, stays && [" ", button("Dismiss", () => toasts.replaceChildren(), { small: true })]);
-  toasts.replaceChildren(report);
+  toasts.append(report);
   if (!stays) setTimeout(() => report.remove(), 8000);
 }

@@ -11,16 +11,16 @@ import { call, clear, client, withQueues } from "./twins.js";
 const send = (address, body = "late") => call("POST", `queues/${address}/messages`, { text: { body } });
 
 /** @param {string} queue */
-const depth = async (queue) => (await api(`queues/${queue}`)).depth;
+export const depth = async (queue) => (await api(`queues/${queue}`)).depth;
 
 /**
  * Lets the next such request take effect, and loses its answer.
  * @type {(page: Page, url: RegExp) => Promise<unknown>}
  */
-const loseAnswer = (page, url) => page.route(url, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+export const loseAnswer = (page, url) => page.route(url, (route) => route.fetch().then(() => route.abort()), { times: 1 });
 
 /** @type {(page: Page, label: string) => Promise<void>} */
-const answer = (page, label) => page.click(`dialog button:text-is("${label}"):not([aria-disabled])`);
+export const answer = (page, label) => page.click(`dialog button:text-is("${label}"):not([aria-disabled])`);
 
 /** @type {(queue: string, size: number) => Promise<unknown>} */
 const makeRing = (queue, size) => call("PUT", `policies/${queue}`, { "max-messages": size, "when-full": "ring" });
@@ -29,7 +29,7 @@ const makeRing = (queue, size) => call("PUT", `policies/${queue}`, { "max-messag
  * Waits for the dialog's next question, or for its end, and returns the question.
  * @param {Page} page
  */
-async function nextQuestion(page) {
+export async function nextQuestion(page) {
   await page.locator("dialog [aria-disabled]").waitFor({ state: "detached" });
   return (await page.locator("dialog[open] .problem").allInnerTexts()).join("");
 }

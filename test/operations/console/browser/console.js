@@ -15,6 +15,7 @@ import { lookupTests } from "./lookups.js";
 import { loginTests } from "./login.js";
 import { offerTests } from "./offers.js";
 import { pageTests } from "./pages.js";
+import { reportTests } from "./reports.js";
 import { scheduleTests } from "./schedules.js";
 import { drainTwinTests, twinTests } from "./twins.js";
 
@@ -26,7 +27,7 @@ describe("console", () => {
   after(() => browser.close());
   const all = [
     loginTests, pageTests, offerTests, lookupTests, attentionTests, deskTests, forwardingTests, scheduleTests,
-    twinTests, careTests, actionTests, interruptionTests, drainTwinTests, failureTests, demoTests,
+    twinTests, careTests, reportTests, actionTests, interruptionTests, drainTwinTests, failureTests, demoTests,
   ];
   for (const tests of all) tests(page);
 });

@@ -1,0 +1,75 @@
+// What a dialog says must still be true when its action runs.
+
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { answer, depth, loseAnswer, nextQuestion } from "./care.js";
+import { api, confirm, longOnly, open, press } from "./harness.js";
+import { call, client, withQueues } from "./twins.js";
+
+/** @import { Page } from "playwright-core" */
+
+/** @param {Page} page */
+export function reportTests(page) {
+  const yearly = { to: "twin.q", cron: "0 2 29 2 *" };
+
+  it("names a lost answer when its repeat finds nothing to move", longOnly, async () => {
+    await withQueues("fill")();
+    await open(page, "queues/twin.q/messages/1");
+    await press(page, "Move");
+    await loseAnswer(page, /move\?/);
+    await confirm(page, { values: { to: "twin.to" }, command: "msg move" });
+    assert.match(await nextQuestion(page), /does not answer/);
+    await answer(page, "Move");
+    assert.match(await nextQuestion(page), /Nothing was changed.*An earlier attempt got no answer/s);
+    assert.equal(await depth("twin.to"), 1);
+  });
+
+  it("names a lost answer when its repeat succeeds", longOnly, async () => {
+    await withQueues("fill")();
+    await open(page, "queues/twin.q");
+    await press(page, "Purge");
+    await loseAnswer(page, /max-removed/);
+    await answer(page, "Purge");
+    assert.match(await nextQuestion(page), /does not answer/);
+    await confirm(page, { command: "queue purge", reports: "An earlier attempt got no answer" });
+  });
+
+  it("refuses a schedule's run that would go to another address", longOnly, async () => {
+    await withQueues()();
+    await call("PUT", "schedules/twin", yearly);
+    await open(page, "schedules");
+    await press(page, "Run now", "twin");
+    await call("PUT", "schedules/twin", { ...yearly, to: "twin.to" });
+    await answer(page, "Run");
+    assert.match(await nextQuestion(page), /sends to twin.to now/);
+    assert.equal(await depth("twin.to"), 0);
+  });
+
+  it("announces no times for a schedule that was paused during its edit", longOnly, async () => {
+    await withQueues()();
+    await call("PUT", "schedules/twin", yearly);
+    await open(page, "schedules");
+    await press(page, "Edit", "twin");
+    await page.locator("dialog form").waitFor();
+    await call("PUT", "schedules/twin/pause");
+    await confirm(page, { values: { cron: "0 3 * * *" }, command: "schedule set twin", reports: "It is paused" });
+  });
+
+  it("asks before it retries more waiting messages than it has said", longOnly, async () => {
+    const onHold = async () => (await api("queues/twin.q/why")).on_hold;
+    await withQueues()();
+    await call("PUT", "policies/twin.q", { "on-dead-letter": "hold", "max-failures": 1 });
+    await client("fail");
+    const all = await onHold();
+    await page.route(/why\?/, async (route) => {
+      await route.fulfill({ json: { ...await (await route.fetch()).json(), on_hold: all - 1 } });
+    });
+    await open(page, "queues/twin.q");
+    await press(page, "Retry all now");
+    await page.unrouteAll({ behavior: "wait" });
+    await answer(page, "Retry");
+    assert.deepEqual([await nextQuestion(page), await onHold()], [`${all} messages wait now.`, all]);
+    await answer(page, "Retry whatever waits");
+    assert.equal(await nextQuestion(page), "");
+  });
+}
