@@ -208,21 +208,21 @@ public final class WorkerDriver {
             if (LAYER) {
                 connection.setExceptionListener(e -> say("error " + e));
             }
-            List<Thread> threads = new ArrayList<>();
+            List<Handler> loops = new ArrayList<>();
             for (int i = 0; i < Integer.parseInt(settings.get("workers")); i++) {
                 Handler handler = new Handler(connection.createSession(true, Session.SESSION_TRANSACTED));
                 if (Boolean.getBoolean("listener")) {
                     handler.consumer.setMessageListener(handler::handle);
                 } else {
-                    threads.add(new Thread(handler::receive));
+                    loops.add(handler);
                 }
             }
             say("subscribed");
             connection.start();
-            threads.forEach(Thread::start);
+            loops.forEach(handler -> handler.thread.start());
             stopping.await();
-            for (Thread thread : threads) {
-                thread.join();
+            for (Handler handler : loops) {
+                handler.awaitEnd();
             }
         } catch (Exception e) {
             // An interrupt makes ActiveMQ's client drop its connection, so that close can fail.
@@ -234,6 +234,8 @@ public final class WorkerDriver {
     /** One transacted session with its consumer. */
     private final class Handler implements CompletionListener {
         private final Session session;
+        private final Thread thread = new Thread(this::receive);
+        private volatile boolean receiving;
         private MessageConsumer consumer;
         private final Map<String, MessageProducer> producers = new HashMap<>();
         private String attempt;
@@ -262,7 +264,7 @@ public final class WorkerDriver {
                         subscribe();
                         mustReplace = false;
                     }
-                    Message message = consumer.receive(100);
+                    Message message = next();
                     if (message != null) {
                         handle(message);
                     }
@@ -272,6 +274,25 @@ public final class WorkerDriver {
                     rollback();
                     // Open MQ's failed receive can leave a message in flight.
                     mustReplace = closed || Clients.family().equals("imq");
+                }
+            }
+        }
+
+        private Message next() throws JMSException {
+            receiving = true;
+            try {
+                return consumer.receive(100);
+            } finally {
+                receiving = false;
+            }
+        }
+
+        /** After a failover, HornetQ's receive can ignore its time-out. Closing the consumer ends it. */
+        void awaitEnd() throws InterruptedException, JMSException {
+            while (thread.isAlive()) {
+                thread.join(1000);
+                if (receiving && Clients.family().equals("hornetq")) {
+                    consumer.close();
                 }
             }
         }
