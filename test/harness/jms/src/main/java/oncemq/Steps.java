@@ -11,6 +11,7 @@ import jakarta.jms.MessageProducer;
 import jakarta.jms.Session;
 import java.time.Duration;
 import java.util.HashSet;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -22,6 +23,9 @@ final class Steps {
     private static final int STEPS = 30;
     private static final int INDIVIDUAL_ACKNOWLEDGE = 101;
     private static final long PATIENCE_MILLIS = 60_000;
+    private static final Map<String, Integer> MODES = Map.of("auto", Session.AUTO_ACKNOWLEDGE,
+        "dups-ok", Session.DUPS_OK_ACKNOWLEDGE, "client", Session.CLIENT_ACKNOWLEDGE,
+        "individual", INDIVIDUAL_ACKNOWLEDGE);
 
     private final Connection connection;
     private final Session session;
@@ -33,13 +37,7 @@ final class Steps {
     Steps(Connection connection, String mode, String way) throws JMSException {
         this.connection = connection;
         this.way = way;
-        session = connection.createSession(switch (mode) {
-            case "auto" -> Session.AUTO_ACKNOWLEDGE;
-            case "dups-ok" -> Session.DUPS_OK_ACKNOWLEDGE;
-            case "client" -> Session.CLIENT_ACKNOWLEDGE;
-            case "individual" -> INDIVIDUAL_ACKNOWLEDGE;
-            default -> Session.SESSION_TRANSACTED;
-        });
+        session = connection.createSession(MODES.getOrDefault(mode, Session.SESSION_TRANSACTED));
     }
 
     /** Returns the steps in the order of their success. */
