@@ -32,7 +32,7 @@ func (a *api) moveMessages(w http.ResponseWriter, r *http.Request) error {
 	}
 	c := command.Move{
 		From: r.PathValue("name"), Incarnation: command.Incarnation(body.Incarnation), To: to,
-		Keep: body.Keep, User: callerOf(r).withQuotas(),
+		Keep: body.Keep, Key: body.Key, User: callerOf(r).withQuotas(),
 	}
 	_, erases := command.CutHistory(c.From)
 	consumes := to == "" && r.URL.Query().Get("consumed") == "true"

@@ -75,6 +75,10 @@ func positionsNameTheirMessages(o operator, n testNode) {
 	o.all("msg rm at.q --position 3 --yes", "msg copy at.q at.to --position 4,1,4", "msg move at.q at.to --position 2")
 	o.wantBodies("at.q", "urgent a d")
 	o.wantBodies("at.to", "d a b")
+	o.all("queue create at.once", "msg copy at.q at.once --position 1 --key k",
+		"msg copy at.q at.once --position 1,4 --key k")
+	o.wantBodies("at.once", "a d")
+	wantText(o.T, "a key alone", o.run(exitWrong, "msg copy at.q at.once --key k"), "--key needs --position")
 	wantText(o.T, "a gone message", o.run(exitFailed, "msg rm at.q --position 3,4 --yes"), "at 1 of 2 positions")
 	urgent := decoded[adminapi.Previews](o, "msg browse at.q").Messages[0].Position
 	o.all("msg rm at.q --yes --position " + urgent)

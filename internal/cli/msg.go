@@ -41,6 +41,9 @@ func msgCommand() *cobra.Command {
 		if c.byPosition() {
 			return c.movePositions(c.args[0], d)
 		}
+		if c.Flags().Changed("key") { // a whole queue's copies could push the senders' duplicate IDs out
+			return fmt.Errorf("%w: --key needs --position", config.ErrUsage)
+		}
 		return c.move(c.args[0], func(*adminapi.Message) destination { return d })
 	}
 	mover := func(use, about string) *cobra.Command {
@@ -48,6 +51,8 @@ func msgCommand() *cobra.Command {
 		c.Flags().String("id", "", "the `ID` of a subscription of the topic TO, from \"sub ls -o wide\"")
 		return c
 	}
+	copier := mover("copy QUEUE TO", "Copy messages to another queue, or to the subscription TOPIC::NAME")
+	copier.Flags().String("key", "", "copy each --position once for this `KEY`, so that the command can be repeated")
 	count := withSelection(onCluster("count QUEUE", "Count messages", countMessages), 0)
 	count.Flags().String("by", "", "count per value of this application `PROPERTY`")
 	c := noun("msg", "Send, inspect, move and remove messages", sendCommand(), count, browseCommand(),
@@ -55,7 +60,7 @@ func msgCommand() *cobra.Command {
 		withSelection(onCluster("recv QUEUE", "Consume waiting messages and print their bodies\nEach message is removed "+
 			"before it is printed. Use this for experiments; programs should use AMQP.", receive), 1),
 		mover("move QUEUE TO", "Move messages to another queue, or to the subscription TOPIC::NAME"+aboutMoves),
-		mover("copy QUEUE TO", "Copy messages to another queue, or to the subscription TOPIC::NAME"),
+		copier,
 		withPositions(destructive(withSelection(onCluster("rm QUEUE", "Remove messages by position or selector",
 			removeSelected), 0))))
 	c.AddCommand(exportCommands()...)

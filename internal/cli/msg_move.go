@@ -177,7 +177,7 @@ func (x *mover) moveBatch(incarnation uint64, d destination) error {
 	}
 	done, err := x.moveOnce(x.queue, adminapi.Move{
 		Incarnation: incarnation, Positions: x.batch[d], To: d.address, Subscription: d.subscription,
-		Keep: x.Name() == "copy", Body: x.body,
+		Keep: x.Name() == "copy", Key: x.text("key"), Body: x.body,
 	})
 	x.total.Messages += done.Messages
 	x.total.Displaced += done.Displaced

@@ -200,6 +200,9 @@ type Move struct {
 	Keep         bool   `json:"keep,omitempty"`
 	// Body replaces the text or bytes of the one message, as it moves to To. It has up to 512 KiB.
 	Body []byte `json:"body,omitzero"`
+	// Key lets a copy be repeated: each message is copied once for it, while To remembers that among its duplicate IDs.
+	// It has up to 100 bytes, and needs Keep and feature level 11.
+	Key string `json:"key,omitempty"`
 }
 
 // Moved is the result of a Move.

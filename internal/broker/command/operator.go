@@ -175,7 +175,13 @@ type Move struct {
 	// Body, unless it is empty, has the encoded sections that replace the body of the one moved message. It needs
 	// feature level 11. User is then always given.
 	Body []byte
+	// Key, unless it is empty, makes a repeated copy skip the messages that it has copied. The destination remembers
+	// them as duplicate IDs. It has at most MaxCopyKey bytes, and needs Keep and feature level 11.
+	Key string
 }
+
+// MaxCopyKey limits the bytes of Move.Key.
+const MaxCopyKey = 100
 
 // KindMove is the kind of Move.
 const KindMove Kind = 47
@@ -189,7 +195,7 @@ func (c *Move) Header() Header {
 
 func (c *Move) level() uint32 {
 	switch {
-	case len(c.Body) > 0:
+	case len(c.Body) > 0 || c.Key != "":
 		return Level11
 	case c.Consumes:
 		return Level6
@@ -206,8 +212,11 @@ func (c *Move) append(dst []byte) []byte {
 	if c.level() >= Level6 {
 		dst = appendBool(dst, c.Consumes)
 	}
-	if len(c.Body) > 0 {
+	if c.level() >= Level11 {
 		dst = appendBytes(dst, c.Body)
+	}
+	if c.Key != "" {
+		dst = appendString(dst, c.Key)
 	}
 	return dst
 }
@@ -223,7 +232,11 @@ func (c *Move) decode(r *reader) {
 			c.Consumes = r.bool()
 			if r.more() {
 				c.Body = r.Bytes()
-				r.needed(len(c.Body) > 0)
+				if r.more() {
+					c.Key = r.Text()
+					r.needed(c.Key != "")
+				}
+				r.needed(c.level() >= Level11)
 			}
 			r.needed(c.level() >= Level6)
 		}

@@ -140,6 +140,9 @@ func (c *chaos) someMove(*peer) *command.Move {
 	if c.trait("moves to subscriptions", 20) {
 		move.To, move.Subscription = c.subscriptionID()
 	}
+	if move.Keep && c.hasGuard() {
+		move.Key = pick(c, "k0", "k1")
+	}
 	if move.Body = c.correction(); move.Body != nil {
 		move.Positions = move.Positions[:min(1, len(move.Positions))]
 	}

@@ -18,7 +18,7 @@ import (
 type bodyHash uint64
 
 const (
-	anyBody      bodyHash = 0 // the ID was stored below feature level 11
+	anyBody      bodyHash = 0 // the ID is that of a copy, or was stored below feature level 11
 	conflictBody bodyHash = 1 // the record stands for a conflict, and its idHash covers the body
 )
 

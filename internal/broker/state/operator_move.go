@@ -1,6 +1,8 @@
 package state
 
 import (
+	"encoding/binary"
+
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/testkit/mutant"
@@ -24,6 +26,8 @@ func (op *operator) checkMove(c *command.Move, p *plan) *command.Refusal {
 	case len(c.Positions) > command.MaxMoved || c.To == c.From || (c.To == "" && c.Keep):
 		return refusal(command.CondInvalid,
 			"a move takes at most %d messages at a time, and needs a different destination queue", command.MaxMoved)
+	case c.Key != "" && (!c.Keep || len(c.Key) > command.MaxCopyKey):
+		return refusal(command.CondInvalid, "only a copy takes a key, of at most %d bytes", command.MaxCopyKey)
 	case p.address.history != nil && c.To != "":
 		return refusal(command.CondNotAllowed, "records cannot be moved or copied: use oncemq msg replay")
 	case c.Subscription != 0:
@@ -56,7 +60,7 @@ type move struct {
 }
 
 // changeMove moves, copies or removes messages. It skips those that are gone, in flight or rejected by the
-// destination's selector. If the destination is full, it stops and sets Pending in the reply. It ignores
+// destination's selector. If the destination is full, it stops and sets Pending in the reply. It ignores the messages'
 // duplicate IDs, because a message that is moved back to its original queue would be dropped as its own
 // duplicate.
 func (op *operator) changeMove(c *command.Move, p *plan) {
@@ -77,6 +81,11 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			break
 		}
 		op.entry.steps++
+		id := op.checkCopyID(c, done.to, seq)
+		if id.known {
+			moved.Kept++
+			continue
+		}
 		mi := op.pager.find(a, seq)
 		if mi == 0 || !op.admission.movable(a.queue, mi) || (only != nil && !op.store.selects(only, mi)) {
 			continue
@@ -85,6 +94,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 			break // later messages must not overtake it
 		}
 		moved.Kept++
+		op.duplicates.rememberID(done.to, id)
 		if !c.Keep && !mutant.On(mutant.MovedStays) {
 			op.history.beginSettlement(clientKey{principal: c.User}, "")
 			op.history.record(a.queue, mi, reason, c.To)
@@ -106,6 +116,19 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 		done.reply = len(op.entry.effects) - 1
 		op.moves = append(op.moves, done)
 	}
+}
+
+// checkCopyID looks up the duplicate ID of one message's copy. Without a key, there is none.
+func (op *operator) checkCopyID(c *command.Move, to *address, seq uint64) checkedID {
+	if c.Key == "" || op.policies.rulesOf(to).duplicates == 0 {
+		return checkedID{}
+	}
+	var id []byte
+	for _, n := range []uint64{uint64(c.Incarnation), seq, uint64(to.inc), c.Subscription} {
+		id = binary.BigEndian.AppendUint64(id, n)
+	}
+	hash := hashDuplicateID("", true, append(id, c.Key...)) // no address has an empty name, so no sender has this ID
+	return checkedID{present: true, hash: hash, known: op.duplicates.remembers(hash, op.policies.rulesOf(to))}
 }
 
 // admitMoved adds a message to the destination of a move. It reports false if that is full.

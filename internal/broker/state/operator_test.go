@@ -49,6 +49,29 @@ func TestMoveSkipsHeldAndMissingMessages(t *testing.T) {
 	}
 }
 
+func TestCopyWithAKeyCopiesEachMessageOnce(t *testing.T) {
+	b := newBroker(t)
+	p := b.connect(1, "x")
+	b.do(1, &command.QueueCreate{Name: "q"}, &command.QueueCreate{Name: "r"}, &command.QueueCreate{Name: "s"})
+	p.sendOnce("q", "1", "2", "3")
+	copyTo := func(to, key string, messages int) {
+		c := b.move("q", to, true, nil)
+		c.Key, c.Positions = key, c.Positions[:messages]
+		b.do(1, c)
+	}
+	copyTo("r", "a", 2)
+	copyTo("r", "a", 3)
+	b.wantDepth("r", 3, 0)
+	b.do(1, &command.QueuePurge{Name: "r"})
+	copyTo("r", "a", 3)
+	b.wantDepth("r", 0, 0)
+	copyTo("r", "b", 3)
+	copyTo("s", "a", 3)
+	b.wantDepth("r", 3, 0)
+	b.wantDepth("s", 3, 0)
+	b.wantDepth("q", 3, 0)
+}
+
 func TestEventsReachOnlyEventSubscriptions(t *testing.T) {
 	b := newBroker(t)
 	p := b.connect(1, "x")

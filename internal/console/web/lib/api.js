@@ -27,10 +27,11 @@ export class ApiError extends Error {
 }
 
 /**
- * Whether a change may have taken effect although it has failed.
+ * Whether a change may have taken effect although it has failed. 501 refuses one that needs a higher feature level.
  * @param {unknown} error
  */
-export const isInDoubt = (error) => error instanceof ApiError && (error.status === 0 || error.status >= 500);
+export const isInDoubt = (error) =>
+  error instanceof ApiError && (error.status === 0 || (error.status >= 500 && error.status !== 501));
 
 /**
  * Keeps the second half of the session's credentials. Unlike a cookie, storage is private to this port.

@@ -1,6 +1,7 @@
 // Copies, moves and removes messages, which are named by their position.
 
-import { change } from "../lib/api.js";
+import { change, isInDoubt, unless } from "../lib/api.js";
+import { sendOnce, unfinished } from "../lib/attempt.js";
 import { command } from "../lib/command.js";
 import { count, number } from "../lib/format.js";
 import { messagesLink, originOf } from "../lib/history.js";
@@ -12,11 +13,26 @@ import { Question } from "../ui/form.js";
 import { button } from "../ui/parts.js";
 import { toast } from "../ui/toast.js";
 import { askReplayOf } from "./replay.js";
+import { questionAfterDoubt } from "./send.js";
 
 /** @typedef {{queue: string, incarnation: string, messages: API.MessageSummary[]}} Selection */
 
 /** @type {(queue: string, messages: number) => string} */
 const gone = (queue, messages) => `${count(messages, "message")} had left ${queue} or gone to a consumer`;
+
+/** Returns a function that copies with a key. Below feature level 11 it has none, and repeats no unknown result. */
+function copier() {
+  let inDoubt = false;
+  /** @type {(copy: unknown, post: (key?: string) => Promise<API.Moved>) => Promise<API.Moved>} */
+  const copyOnce = async (copy, post) => {
+    if (inDoubt) throw new Error("the last attempt may have taken effect; close this dialog, and check first");
+    return await unless(sendOnce(copy, ({ key }) => post(key)), 501) ?? post().catch((error) => {
+      inDoubt = isInDoubt(error);
+      throw error;
+    });
+  };
+  return copyOnce;
+}
 
 /**
  * @param {Selection} selection
@@ -27,24 +43,30 @@ function askMove({ queue, incarnation, messages }, verb) {
   const what = messages.length === 1 ? "the message" : count(messages.length, "message");
   const position = messages.map((m) => m.position).join(",");
   const source = messages.every((m) => m.from === messages[0].from) ? messages[0].from : "";
+  const copyOnce = copier();
+  /** @param {string} to */
+  const identity = (to) => [verb, incarnation, position, to];
   ask({
-    title: `${verb} ${what}`, label: verb, adds: verb === "Copy",
+    title: `${verb} ${what}`, label: verb,
     loss: verb === "Remove" &&
       `This deletes ${what} from ${queue} for good${originOf(queue) ? "" : ", unless the queue keeps history"}.`,
     fields: verb === "Remove" ? [] : [{ name: "to", label: "To queue", required: true, value: source }],
-    command: ({ to }) =>
-      command(`msg ${word}`, verb === "Remove" ? [queue] : [queue, to || "TO"], { position, incarnation }),
+    command: ({ to }) => command(`msg ${word}`, verb === "Remove" ? [queue] : [queue, to || "TO"],
+      { position, incarnation, key: unfinished(identity(to))?.key }),
     check: async ({ to }) => {
       if (to === queue) throw new Error("choose another queue, because this one is the source");
       const warning = to && await targetWarning(to, messages.length);
-      return warning ? new Question(warning, `${verb} anyway`) : undefined;
+      const attempt = unfinished(identity(to));
+      return [warning ? new Question(warning, `${verb} anyway`) : undefined,
+        attempt && await questionAfterDoubt(to.split("::")[0], attempt.since)];
     },
     run: async ({ to }) => {
       // These numbers have 64 bits, which JavaScript's numbers cannot hold.
-      const json = `{"incarnation":${incarnation},"positions":[${position}],"to":${JSON.stringify(to ?? "")},` +
-        `"keep":${verb === "Copy"}}`;
+      const fields = `"incarnation":${incarnation},"positions":[${position}],"to":${JSON.stringify(to ?? "")}`;
+      const post = (key = "") => change("POST", ["queues", queue, "move"],
+        { json: `{${fields},"keep":${verb === "Copy"},"key":${JSON.stringify(key)}}` });
       /** @type {API.Moved} */
-      const result = await change("POST", ["queues", queue, "move"], { json });
+      const result = await (verb === "Copy" ? copyOnce(identity(to), post) : post());
       const taken = result.messages + (result.displaced ?? 0);
       const why = result.full ? `${to} is full` : gone(queue, messages.length - taken);
       if (taken === 0) throw new Error(`nothing was changed: ${why}`);

@@ -97,7 +97,7 @@ const sparedIds = 1000;
 async function remembers(address, since) {
   if (lacks("view", await permissionsOn(address))) return false;
   /** @type {API.DuplicateIDs | undefined} */
-  const d = (await unless(request("GET", ["queues", address, "duplicates"]), 404))?.data;
+  const d = (await unless(request("GET", ["queues", address, "duplicates"]), 403, 404))?.data;
   const age = Date.now() - since;
   if (!d || d.max_ids === 0 || age >= d["retention-ms"]) return false;
   // The oldest IDs go first.

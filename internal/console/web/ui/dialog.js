@@ -24,7 +24,6 @@ import { toast, toastAlso } from "./toast.js";
  *   each run, and has a question for each way in which the action would do more than the dialog has said
  * @property {(values: Values, takesAll: boolean) => Promise<string | void>} run returns the sentence that reports
  *   success. Unless takesAll, it makes the node refuse with 412 to delete more messages than the dialog has said.
- * @property {boolean} [adds] says that each run adds something, so one with an unknown result must not be repeated
  * @property {boolean} [stops] says that closing the dialog stops a run. Other dialogs stay open until it ends.
  */
 
@@ -55,11 +54,10 @@ export function dialog(title, content) {
  * @param {() => void} close
  * @returns {import("./form.js").Submit}
  */
-function submitOf({ check, run, adds, stops }, cancel, close) {
+function submitOf({ check, run, stops }, cancel, close) {
   let inDoubt = false;
   return async (values, accepted) => {
     const isRepeat = inDoubt;
-    if (adds && isRepeat) throw new Error("the last attempt may have taken effect; close this dialog, and check first");
     const nextQuestion = async () =>
       [await check?.(values, accepted)].flat().find((question) => question && !accepted.includes(question.subject));
     cancel.disabled = true;

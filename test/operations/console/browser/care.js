@@ -153,18 +153,6 @@ function doubtTests(page) {
     await answer(page, "Finish sending");
     assert.deepEqual([await nextQuestion(page), await depth("twin.q")], ["", 1]);
   });
-
-  it("does not repeat a copy that has lost its answer", longOnly, async () => {
-    await withQueues("fill")();
-    await open(page, "queues/twin.q/messages/1");
-    await press(page, "Copy");
-    await loseAnswer(page, /move\?/);
-    await confirm(page, { values: { to: "twin.to" }, command: "msg copy" });
-    assert.match(await nextQuestion(page), /does not answer/);
-    await answer(page, "Copy");
-    assert.match(await nextQuestion(page), /close this dialog/);
-    assert.equal(await depth("twin.to"), 1);
-  });
 }
 
 /** @param {Page} page */

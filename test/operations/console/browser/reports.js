@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { answer, depth, loseAnswer, nextQuestion } from "./care.js";
-import { api, confirm, longOnly, open, press } from "./harness.js";
+import { api, confirm, longOnly, open, press, shell } from "./harness.js";
 import { call, client, withQueues } from "./twins.js";
 
 /** @import { Page } from "playwright-core" */
@@ -11,6 +11,38 @@ import { call, client, withQueues } from "./twins.js";
 /** @param {Page} page */
 export function reportTests(page) {
   const yearly = { to: "twin.q", cron: "0 2 29 2 *" };
+
+  const loseCopy = async () => {
+    await press(page, "Copy");
+    await confirm(page, { values: { to: "twin.to" }, command: "msg copy" });
+    assert.match(await nextQuestion(page), /does not answer/);
+  };
+
+  it("finishes a copy that has lost its answer, also with its command, and copies once", longOnly, async () => {
+    await withQueues("fill")();
+    await open(page, "queues/twin.q/messages/1");
+    await loseAnswer(page, /move\?/);
+    await loseCopy();
+    const line = await page.innerText("dialog .terminal code");
+    assert.match(line, /--key/);
+    await shell(line);
+    await answer(page, "Copy");
+    assert.match(await nextQuestion(page), /may have been sent/);
+    await answer(page, "Finish sending");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.to")], ["", 1]);
+  });
+
+  it("does not repeat a copy that has lost its answer below feature level 11", longOnly, async (t) => {
+    t.after(() => page.unrouteAll({ behavior: "wait" }));
+    await withQueues("fill")();
+    await open(page, "queues/twin.q/messages/1");
+    await page.route(/move\?/, (route) => (route.request().postData()?.includes('"key":""')
+      ? route.fetch().then(() => route.abort()) : route.fulfill({ status: 501, body: "needs feature level 11" })));
+    await loseCopy();
+    await answer(page, "Copy");
+    assert.match(await nextQuestion(page), /close this dialog/);
+    assert.equal(await depth("twin.to"), 1);
+  });
 
   it("names a lost answer when its repeat finds nothing to move", longOnly, async () => {
     await withQueues("fill")();
