@@ -110,7 +110,8 @@ func keptAsDeadLetter(d difference, _ migrate.Note) bool {
 // keptForItsBody explains the dead letter of a repeated duplicate ID. A letter's body has its own label.
 func keptForItsBody(d difference, _ migrate.Note) bool {
 	_, repeats := d.firstUse(d.letter)
-	return d.more() && repeats && d.sentToOncemQ() && strings.Contains(d.at.queue, "DLQ")
+	isDead := slices.ContainsFunc(d.dead, func(q queue) bool { return q.name == d.at.queue })
+	return d.more() && repeats && d.sentToOncemQ() && (isDead || strings.Contains(d.at.queue, "DLQ"))
 }
 
 // quoted returns the first name that the text of a note quotes.
