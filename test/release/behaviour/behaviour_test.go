@@ -40,6 +40,7 @@ func TestLastReleasePassesItsTestsWithTodaysProduct(t *testing.T) {
 	replaceProduct(t, tree)
 	dropRewordedLines(t, tree)
 	takeUpgradeSteps(t, tree)
+	followAdminClient(t, tree)
 	setUp(t, tree)
 	for _, name := range glob(tree, blackBoxes...) {
 		if slices.Contains(exceptions[name], wholePackage) {
