@@ -17,7 +17,8 @@ export const depth = async (queue) => (await api(`queues/${queue}`)).depth;
  * Lets the next such request take effect, and loses its answer.
  * @type {(page: Page, url: RegExp) => Promise<unknown>}
  */
-export const loseAnswer = (page, url) => page.route(url, (route) => route.fetch().then(() => route.abort()), { times: 1 });
+export const loseAnswer = (page, url) =>
+  page.route(url, (route) => route.fetch().then(() => route.abort()), { times: 1 });
 
 /** @type {(page: Page, label: string) => Promise<void>} */
 export const answer = (page, label) => page.click(`dialog button:text-is("${label}"):not([aria-disabled])`);
