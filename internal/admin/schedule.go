@@ -33,15 +33,18 @@ func scheduleOperations() []operation {
 		op("resumeSchedule", "DELETE /api/v1/schedules/{schedule}/pause", "Resume a schedule",
 			managesAny, changeSchedule(command.ScheduleResume), nil, adminapi.Done{}, ""),
 		op("runSchedule", "POST /api/v1/schedules/{schedule}/run",
-			"Send a schedule's message now, with an ID of its own; also needs send on its address",
+			"Send a schedule's message now, with an ID of its own; also needs send on its address; honours If-Match",
 			managesAny, (*api).runSchedule, nil, adminapi.ScheduleRun{}, "key"),
+		op("rewindSchedule", "POST /api/v1/schedules/{schedule}/rewind",
+			"Make the times due again that a wrong clock has made a schedule send early",
+			managesAny, changeSchedule(command.ScheduleRewind), nil, adminapi.Done{}, ""),
 	}
 }
 
 func showSchedule(s *state.ScheduleInfo) (shown adminapi.Schedule, address string) {
 	shown = adminapi.Schedule{
 		Name: s.Name, ScheduleSpec: adminapi.ShowSchedule(&s.Schedule), State: "active", Cause: s.Cause(), Unsent: s.Unsent,
-		LastRun: apivalue.Time(s.LastRun), Messages: s.Messages,
+		LastRun: apivalue.Time(s.LastRun), Messages: s.Messages, Ahead: s.IsAhead(),
 	}
 	switch {
 	case s.Paused:
@@ -163,6 +166,9 @@ func (a *api) runSchedule(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := checkPreconditions(r, adminapi.ShowSchedule(&s.Schedule), true); err != nil {
+		return err
+	}
 	key := cmp.Or(r.URL.Query().Get("key"), rand.Text())
 	if !apivalue.IsName(key) {
 		return badRequest(errors.New("a run's key has 1 to 100 letters, digits, dots, hyphens and underscores"))
@@ -173,6 +179,7 @@ func (a *api) runSchedule(w http.ResponseWriter, r *http.Request) error {
 	}
 	e, err := a.Node.Request(r.Context(), &command.ScheduleChange{
 		Name: s.Name, Action: command.ScheduleRun, By: callerOf(r).unlessManager(), Message: message,
+		Expects: s.Fingerprint(), // the message must not go to the address of a newer definition
 	})
 	if err := failureOf(e, err, adviseCheck); err != nil {
 		return err

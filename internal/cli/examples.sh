@@ -132,6 +132,7 @@ oncemq schedule info nightly
 oncemq schedule pause nightly
 oncemq schedule resume nightly
 oncemq schedule run nightly
+oncemq schedule rewind nightly
 oncemq schedule rm nightly
 oncemq bridge add keep --from outbox --to archive --selector "region = 'EU'"
 oncemq bridge add to-eu --from outbox --to amqps://localhost:15671/orders --user link --secret eu-link

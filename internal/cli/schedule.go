@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -45,6 +46,9 @@ Each due time gives one message. After downtime, one message stands for all the 
 		onCluster("pause NAME", "Pause a schedule; the times until it resumes are not due", pause),
 		onCluster("resume NAME", "Resume a paused schedule", resume),
 		run,
+		destructive(onCluster("rewind NAME", `Make the times due again that a wrong clock has made a schedule send early
+They have the same IDs as before, so an inbox skips those that it has handled. Another worker runs them again.`,
+			rewindSchedule)),
 		destructive(onCluster("rm NAME", "Remove a schedule; the messages that it has sent stay", removeSchedule)))
 }
 
@@ -128,6 +132,25 @@ func runSchedule(c *call) error {
 		return err
 	}
 	return c.printResult(answer, "schedule %s has sent the message %s", answer.Name, answer.ID)
+}
+
+func rewindSchedule(c *call) error {
+	name := c.args[0]
+	if err := c.confirm("Let schedule %s send the times again that it has sent early?", name); err != nil {
+		return err
+	}
+	return change(c, adminapi.RewindSchedule(name), "schedule "+name, "rewound")
+}
+
+// warnOfSchedulesAhead names the schedules that wait after the cluster's time was set back.
+func warnOfSchedulesAhead(c *call) {
+	f := adminapi.FieldsOf[adminapi.Schedule]()
+	// The time is set, so a failure of this look must not read as one of the command.
+	ahead, _ := adminapi.ListSchedules().With(adminapi.Is(&f.Ahead, true)).All(c.Context(), c.api)
+	for _, s := range ahead {
+		c.PrintErrf("warning: schedule %s has run early, and waits until %s; see oncemq schedule rewind --help\n",
+			s.Name, s.NextRun.Format(time.RFC3339))
+	}
 }
 
 func removeSchedule(c *call) error {

@@ -197,16 +197,74 @@ func TestLeadersNeedNotAgreeOnZones(t *testing.T) {
 	}
 }
 
-func TestTimeThatIsSetBackRepeatsRunsOnlyIfTheyAreFarAhead(t *testing.T) {
-	for ahead, next := range map[time.Duration]time.Duration{2 * time.Hour: 3 * time.Hour, 400 * time.Hour: time.Hour} {
+// setTime corrects the clocks and the cluster's time.
+func (c *cluster) setTime(d time.Duration) {
+	c.t.Helper()
+	c.Now = midnight.Add(d).UnixMilli()
+	c.must(&command.SetTime{Wall: c.Now})
+}
+
+func (c *cluster) wantAhead(want bool) {
+	c.t.Helper()
+	if s, _ := c.Machine.Schedule("s"); s.IsAhead() != want || (s.Cause() != "") != want {
+		c.t.Fatalf("%+v", s)
+	}
+}
+
+func TestTimeThatIsSetBackRepeatsNoDueTime(t *testing.T) {
+	for _, hours := range []time.Duration{2, 4, 30, 9000} {
 		c := newCluster(t)
 		c.put("0 * * * *", "q", "")
-		c.at(ahead)
-		c.note(c.Apply(&command.SetTime{Wall: midnight.Add(time.Minute).UnixMilli()}))
-		s, _ := c.Machine.Schedule("s")
-		if got := advance(&s, s.Through).Progress.Next; got != midnight.Add(next).UnixMilli() || s.Unsent != 0 {
-			t.Errorf("after a clock that was %v ahead, the next time is %v: %+v", ahead, time.UnixMilli(got).UTC(), s)
-		}
+		c.at(hours * time.Hour)
+		early := fmt.Sprintf("%02d:00 x%d", hours%24, hours)
+		c.setTime(time.Minute)
+		c.wantAhead(hours > 3)
+		c.must(&command.ScheduleChange{Name: "s", Action: command.SchedulePause})
+		c.setTime(0)
+		c.must(&command.ScheduleChange{Name: "s", Action: command.ScheduleResume})
+		c.put("0 */1 * * *", "q", "")
+		c.at(time.Hour - time.Minute)
+		c.wantAhead(hours > 3)
+		c.at(hours * time.Hour)
+		c.want(early)
+		c.wantAhead(false)
+		c.at((hours + 1) * time.Hour)
+		c.want(early, fmt.Sprintf("%02d:00 x1", (hours+1)%24))
+	}
+}
+
+func TestTimeThatIsSetBackSkipsNoDueTime(t *testing.T) {
+	c := newCluster(t)
+	c.Now += 400 * time.Hour.Milliseconds()
+	c.put("0 * * * *", "q", "")
+	c.setTime(time.Minute)
+	c.at(time.Hour)
+	c.want("01:00 x1")
+
+	c.must(&command.QueueDelete{Name: "q"})
+	c.at(10 * time.Hour)
+	c.setTime(2 * time.Hour)
+	c.must(&command.QueueCreate{Name: "q"})
+	c.at(3 * time.Hour)
+	c.want("10:00 x9")
+	c.wantAhead(true)
+}
+
+func TestRewindMakesTheEarlyTimesDueAgain(t *testing.T) {
+	c := newCluster(t)
+	c.put("0 * * * *", "q", "")
+	c.at(400 * time.Hour)
+	c.setTime(time.Minute)
+	rewind := &command.ScheduleChange{Name: "s", Action: command.ScheduleRewind}
+	c.must(rewind)
+	c.wantAhead(false)
+	c.at(time.Hour)
+	c.setTime(time.Hour - time.Minute)
+	c.Now = midnight.Add(2 * time.Hour).UnixMilli()
+	c.must(rewind) // a repeat, just before the leader sees a due time
+	c.want("16:00 x400", "01:00 x1", "02:00 x1")
+	if len(c.news) != 3 || !strings.Contains(c.news[1].Cause, "wrong clock") || c.news[2].Cause != "" {
+		t.Errorf("the events are %+v", c.news)
 	}
 }
 

@@ -337,7 +337,13 @@ func ResumeSchedule(schedule string) Request[Done] {
 }
 
 // RunSchedule is POST /api/v1/schedules/{schedule}/run. Send a schedule's message now, with an ID of its own; also
-// needs send on its address.
+// needs send on its address; honours If-Match.
 func RunSchedule(schedule string) Request[ScheduleRun] {
 	return request[ScheduleRun](http.MethodPost, Path("schedules", schedule, "run"), nil)
+}
+
+// RewindSchedule is POST /api/v1/schedules/{schedule}/rewind. Make the times due again that a wrong clock has made a
+// schedule send early.
+func RewindSchedule(schedule string) Request[Done] {
+	return request[Done](http.MethodPost, Path("schedules", schedule, "rewind"), nil)
 }

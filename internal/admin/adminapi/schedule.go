@@ -39,6 +39,8 @@ type Schedule struct {
 	// State is active, paused, suspended or blocked. In the last two it cannot send, and Cause says why.
 	State string `json:"state"`
 	Cause string `json:"cause,omitempty"`
+	// Ahead is true if the cause is that a wrong clock has made it send all times before NextRun. A rewind ends that.
+	Ahead bool `json:"ahead,omitempty"`
 	// Unsent counts the due times that wait for their message.
 	Unsent uint64 `json:"unsent"`
 	// LastRun is when it last sent a message. NextRun is its next due time, unless it is paused.

@@ -2,6 +2,7 @@ package attention
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/input"
@@ -20,6 +21,13 @@ func DescribeSchedule(s *state.ScheduleInfo, now int64) Concern {
 			{Text: "remove that cause; the schedule then sends one message for its unsent times"},
 			{Text: "or pause it", Command: "oncemq schedule pause " + s.Name},
 		},
+	}
+	if s.IsAhead() {
+		c.Text = fmt.Sprintf("schedule %s sends nothing until after %s: %s",
+			s.Name, time.UnixMilli(s.Through).UTC().Format(time.RFC3339), s.Cause())
+		c.Cures[0] = Cure{Text: "if the job may run again for those times, rewind the schedule",
+			Command: "oncemq schedule rewind " + s.Name}
+		c.Cures[1].Text = "or wait; a pause ends the alert meanwhile"
 	}
 	if s.FailingSince != 0 {
 		c.Age = uint64(max(0, now-s.FailingSince) / 1000)

@@ -102,15 +102,17 @@ func (c *SchedulePut) decode(r *reader) {
 // ScheduleAction is what a ScheduleChange does.
 type ScheduleAction uint8
 
-// The actions on a schedule. ScheduleRun sends a message that stands for no due time.
+// The actions on a schedule. ScheduleRun sends a message that stands for no due time. ScheduleRewind makes the
+// times due again that a wrong clock has made it send early.
 const (
 	ScheduleDelete ScheduleAction = iota
 	SchedulePause
 	ScheduleResume
 	ScheduleRun
+	ScheduleRewind
 )
 
-// ScheduleChange deletes, pauses, resumes or runs a schedule. EffectQueue answers it.
+// ScheduleChange deletes, pauses, resumes, runs or rewinds a schedule. EffectQueue answers it.
 type ScheduleChange struct {
 	Request uint64
 	Name    string
@@ -119,6 +121,7 @@ type ScheduleChange struct {
 	By string
 	// Message is what ScheduleRun sends. It shares memory with the record.
 	Message []byte
+	Expects Fingerprint
 }
 
 // KindScheduleChange is the kind of ScheduleChange.
@@ -134,14 +137,15 @@ func (c *ScheduleChange) Header() Header {
 func (c *ScheduleChange) append(dst []byte) []byte {
 	dst = appendString(appendUint(dst, c.Request), c.Name)
 	dst = appendUint(dst, uint64(c.Action))
-	return appendBytes(appendString(dst, c.By), c.Message)
+	return appendGuard(appendBytes(appendString(dst, c.By), c.Message), c.Expects)
 }
 
 func (c *ScheduleChange) decode(r *reader) {
 	*c = ScheduleChange{
-		Request: r.Uint(), Name: r.Text(), Action: ScheduleAction(r.UintUpTo(uint64(ScheduleRun))), By: r.Text(),
+		Request: r.Uint(), Name: r.Text(), Action: ScheduleAction(r.UintUpTo(uint64(ScheduleRewind))), By: r.Text(),
 		Message: r.Bytes(),
 	}
+	c.Expects = readGuard[Fingerprint](r)
 }
 
 // ScheduleAdvance is the leader's command that moves a schedule on, and sends its message. Nothing answers it.

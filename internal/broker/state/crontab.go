@@ -294,28 +294,6 @@ func (ct *crontab) review(changed command.Subject) {
 	}
 }
 
-// maxClockSetback is how far, in ms, an operator may set the time back before schedules repeat their due times.
-const maxClockSetback = 3 * 60 * 60 * 1000
-
-// followClock is called after an operator has set the time. A schedule that has run early waits for the clock to pass
-// that run. If that would take hours, it starts again instead, since a clock that was years ahead would silence it.
-func (ct *crontab) followClock() {
-	now := ct.cluster.wall.now
-	for j := range ct.order.From(0) {
-		if j.Through <= now && j.FailingSince <= now {
-			continue
-		}
-		ct.update(j, func() {
-			j.Through = min(j.Through, now)
-			if j.Due-now <= maxClockSetback {
-				j.Through = max(j.Through, j.Due)
-			}
-			j.Next = j.Through
-			j.FailingSince = min(j.FailingSince, now)
-		})
-	}
-}
-
 func (ct *crontab) flushSchedules() {
 	for _, j := range ct.dirty {
 		if j.definition.marked {

@@ -28,7 +28,7 @@ func (ct *crontab) advance(j *cronJob, to command.ScheduleProgress, sent bool, f
 			j.Failure = failure
 			j.retryAt = ct.cluster.wall.steady() + min(max(now-j.FailingSince, minScheduleRetry), maxScheduleRetry)
 		case j.Unsent == 0:
-			j.Failure, j.FailingSince = "", 0
+			j.clearFailure(now)
 		}
 	})
 	if sent && to.Unsent > 1 {

@@ -78,7 +78,8 @@ func (op *operator) checkScheduleChange(c *command.ScheduleChange, p *plan) *com
 	if j == nil {
 		return refusal(command.CondNotFound, "there is no schedule %.300q; see oncemq schedule ls", c.Name)
 	}
-	if refused := op.checkScheduleOwner(j, c.By); refused != nil || c.Action != command.ScheduleRun {
+	refused := cmp.Or(op.checkScheduleOwner(j, c.By), checkFingerprint(c.Expects, j.Fingerprint()))
+	if refused != nil || c.Action != command.ScheduleRun {
 		return refused
 	}
 	if c.By != "" && !op.access.permit(c.By, nil).Allows(command.PermSend, j.To) {
@@ -95,6 +96,8 @@ func (op *operator) changeSchedule(c *command.ScheduleChange, p *plan) command.E
 		op.crontab.setPaused(j, c.Action == command.SchedulePause)
 	case command.ScheduleRun:
 		op.run(j, c.Message, p)
+	case command.ScheduleRewind:
+		op.crontab.rewind(j)
 	}
 	return command.Effect{}
 }

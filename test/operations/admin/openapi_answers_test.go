@@ -239,7 +239,7 @@ func (x *examiner) changeDefinitions() {
 		`POST definitions/diff {"text":"queues: [d]","prune":true}`, `POST definitions/apply {"text":"queues: [d]"}`,
 		`PUT routes/r {"from":"d","to":"in"}`, "DELETE routes/r",
 		`PUT schedules/s {"to":"d","cron":"@yearly"}`, "POST schedules/s/run", "PUT schedules/s/pause",
-		"DELETE schedules/s/pause", "DELETE schedules/s",
+		"DELETE schedules/s/pause", "POST schedules/s/rewind", "DELETE schedules/s",
 		`PUT bridges/b {"from":"d","to":"in"}`, "PUT bridges/b/pause", "DELETE bridges/b/pause",
 		"DELETE bridges/q?force=true", "DELETE bridge-ends/"+url.PathEscape(end),
 	)

@@ -53,6 +53,22 @@ func TestScheduleIsExportedRunAndSuspended(t *testing.T) {
 	wantText(t, run(t, c, "schedule ls"), "active")
 }
 
+func TestScheduleThatHasRunEarlyWaitsUntilItIsRewound(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 1)
+	node := c.Nodes[0]
+	run(t, c, "queue create reports")
+	run(t, c, "schedule add nightly --to reports --cron @daily")
+	run(t, c, "cluster set-time --to "+time.Now().UTC().AddDate(1, 0, 0).Format(time.RFC3339))
+	node.AwaitDepth("reports", 1)
+	wantText(t, try(t, node, "cluster set-time"), "schedule nightly has run early")
+	wantText(t, try(t, node, "status"), "schedule nightly sends nothing until after")
+	_, metrics := fetch(t, c, "/metrics")
+	wantText(t, string(metrics), `oncemq_schedule_blocked{schedule="nightly"} 1`)
+	run(t, c, "schedule rewind nightly")
+	wantText(t, run(t, c, "schedule ls"), "active")
+}
+
 // The backup is older than a run, so the restored cluster repeats that, under the ID that an inbox knows.
 func TestRestoredScheduleRepeatsARunWithItsID(t *testing.T) {
 	testkit.LongOnly(t)

@@ -91,7 +91,7 @@ func (n *Node) Tick() []command.Effect { return n.ApplyEntry(n.Now - Start) }
 
 func (n *Node) apply(uptime int64, records ...command.Record) []command.Effect {
 	n.index++
-	entry := command.AppendEntry(nil, command.EntryHeader{Wall: n.Now, Uptime: uptime})
+	entry := command.AppendEntry(nil, command.EntryHeader{Wall: n.Now, Uptime: uptime, Sets: n.Machine.Clocks().Sets})
 	for _, r := range records {
 		entry = command.AppendRecord(entry, r)
 	}

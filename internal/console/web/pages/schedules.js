@@ -104,23 +104,37 @@ async function askTakeOver(s) {
 }
 
 /** @param {API.Schedule} s */
-function askRun(s) {
-  const message = [s.name, s.to];
+async function askRun(s) {
+  const { data: { to, body }, tag } = await request("GET", ["schedules", s.name]);
+  const message = [s.name, to];
   ask({
-    title: `Run ${s.name} now`, label: "Run", about: `This sends one more message to ${s.to}, with an ID of its own.`,
+    title: `Run ${s.name} now`, label: "Run",
+    about: `This sends ${body.slice(0, 200)} to ${to} once more, with an ID of its own.`,
     command: () => command("schedule run", [s.name], { key: unfinished(message)?.key }),
     check: async () => {
       const attempt = unfinished(message);
-      const { data: { to } } = await request("GET", ["schedules", s.name]);
-      if (to !== s.to) throw new Error(`the schedule sends to ${to} now; close this dialog, and look at it again`);
-      return attempt && questionAfterDoubt(s.to, attempt.since);
+      if ((await request("GET", ["schedules", s.name])).tag !== tag) {
+        throw new Error("someone has changed the schedule; close this dialog, and look at it again");
+      }
+      return attempt && questionAfterDoubt(to, attempt.since);
     },
     run: async () => {
       /** @type {API.ScheduleRun} */
       const { id } = await sendOnce(message,
-        ({ key }) => change("POST", ["schedules", s.name, "run"], { query: { key } }));
+        ({ key }) => change("POST", ["schedules", s.name, "run"], { query: { key }, headers: { "If-Match": tag } }));
       return `The message ${id} was sent.`;
     },
+  });
+}
+
+/** @param {API.Schedule} s */
+function askRewind(s) {
+  ask({
+    title: `Rewind ${s.name}`, label: "Rewind",
+    loss: `The times before ${moment(s.next_run)} have had their messages, and become due again. They have the same ` +
+      "IDs, so an inbox skips those that it has handled. Another worker runs them again.",
+    command: () => command("schedule rewind", [s.name]),
+    run: () => change("POST", ["schedules", s.name, "rewind"]).then(() => `The schedule ${s.name} was rewound.`),
   });
 }
 
@@ -166,6 +180,7 @@ function stateOf(s) {
 function buttons(s) {
   const options = { small: true, lacks: mayNotChange() };
   return [
+    s.ahead && button("Rewind", () => askRewind(s), options),
     s.state === "suspended" ? button("Take over", () => askTakeOver(s), options)
       : button("Run now", () => askRun(s), options),
     button(s.state === "paused" ? "Resume" : "Pause", () => askPause(s), options),

@@ -139,7 +139,7 @@ newer=1 json route ls
 for verb in set info rm; do newer=1 json route $verb copy; done
 newer=1 json schedule add yearly --to orders --cron @yearly
 newer=1 json schedule ls
-for verb in set info pause resume run rm; do newer=1 json schedule $verb yearly; done
+for verb in set info pause resume run rewind rm; do newer=1 json schedule $verb yearly; done
 for verb in info pause resume; do json sub $verb prices till; done
 json sub purge prices till --yes
 for noun in consumer session link conn; do json $noun ls; done

@@ -1,0 +1,55 @@
+package state
+
+import "cmp"
+
+// If most clocks are ahead, a schedule sends its due times early. Once the cluster's time has been set back, it waits
+// for those times to pass, so that none gets a second message. Only an operator can end that wait.
+
+// maxQuietWait is the longest such wait, in ms, for which a schedule does not count as blocked.
+const maxQuietWait = 3 * 60 * 60 * 1000
+
+// aheadFailure is stored, so it can change only with a feature level.
+const aheadFailure = "a wrong clock has made it send its next times early, so it waits until they have passed"
+
+// IsAhead reports whether the schedule's Cause is that it has sent the due times up to Through early.
+func (s *ScheduleInfo) IsAhead() bool { return s.Cause() == aheadFailure }
+
+// clearFailure ends a schedule's failure, unless it is far ahead of the clock.
+func (j *cronJob) clearFailure(now int64) {
+	if j.Through-now <= maxQuietWait {
+		j.Failure, j.FailingSince = "", 0
+		return
+	}
+	j.Failure, j.FailingSince = aheadFailure, cmp.Or(j.FailingSince, now)
+	j.Next = j.Through // so that the leader ends the failure then, and not only at the next due time
+}
+
+// followClock is called after an operator has set the time.
+func (ct *crontab) followClock() {
+	now := ct.cluster.wall.now
+	for j := range ct.order.From(0) {
+		if j.Through > now || j.FailingSince > now {
+			ct.moveBack(j, min(j.Through, max(now, j.Due)))
+		}
+	}
+}
+
+// rewind ends a schedule's wait. It does nothing to one that is not ahead.
+func (ct *crontab) rewind(j *cronJob) {
+	if now := ct.cluster.wall.now; j.Through > now {
+		ct.moveBack(j, now)
+	}
+}
+
+// moveBack makes the times after through due, whether or not they have had their messages.
+func (ct *crontab) moveBack(j *cronJob, through int64) {
+	now := ct.cluster.wall.now
+	ct.update(j, func() {
+		j.Through, j.Next = through, through
+		j.FailingSince = min(j.FailingSince, now)
+		ct.hurry(j)
+		if j.Failure == "" || j.Failure == aheadFailure {
+			j.clearFailure(now)
+		}
+	})
+}
