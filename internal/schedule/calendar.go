@@ -6,6 +6,7 @@ package schedule
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -32,6 +33,9 @@ func Parse(expression, zone string) (Calendar, error) {
 		return Calendar{}, fmt.Errorf("cron %.100q: give the time zone as zone", expression)
 	}
 	parsed, err := parser.Parse(expression)
+	if word, ok := errors.AsType[*strconv.NumError](err); ok {
+		err = fmt.Errorf("%q is no number or name that its field takes", word.Num)
+	}
 	if err != nil {
 		return Calendar{}, fmt.Errorf("cron %.100q: %.200s; %s", expression, err.Error(), form)
 	}

@@ -110,6 +110,7 @@ func TestDaysOnWhichClocksChange(t *testing.T) {
 		{"15 2 * * *", "Australia/Lord_Howe", "2027-10-02T02:15:00+10:30 2027-10-03T02:30:00+11:00"},
 		{"0 0 * * *", "America/Santiago", "2027-09-04T00:00:00-04:00 2027-09-05T01:00:00-03:00 2027-09-06T00:00:00-03:00"},
 		{"0 0 29 2 *", "Europe/Berlin", "2096-02-29T00:00:00+01:00 2104-02-29T00:00:00+01:00"},
+		{"0 0 * * FRI#L", "Europe/Berlin", "2027-02-26T00:00:00+01:00 2027-03-26T00:00:00+01:00 2027-04-30T00:00:00+02:00"},
 	} {
 		calendar, err := Parse(c.cron, c.zone)
 		testkit.Must(t, err)
@@ -126,6 +127,7 @@ func TestDaysOnWhichClocksChange(t *testing.T) {
 
 func TestFaultsNameTheirCause(t *testing.T) {
 	for _, c := range []struct{ cron, zone, want string }{
+		{"0 0 * * 5L", "", `"5L" is no number or name`},
 		{"0 0 2 * * *", "", "5 fields"},
 		{"0 24 * * *", "", "above maximum"},
 		{"*/90 * * * *", "", "step"},
