@@ -3,7 +3,9 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/http"
+	"strconv"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -13,20 +15,28 @@ import (
 
 // This file passes the conditions of a request on to the state, which checks them in the same step as the change.
 
-// allowanceOf reads MaxRemoved. A cluster that is not yet at the feature level for it allows any number.
-func (a *api) allowanceOf(r *http.Request) (command.Allowance, error) {
-	if !r.URL.Query().Has(adminapi.MaxRemoved) {
-		return 0, nil
+// allowanceOf reads MaxRemoved and Mark. A cluster that is not yet at the feature level for them allows everything.
+func (a *api) allowanceOf(r *http.Request) (allowed command.Allowance, err error) {
+	query := r.URL.Query()
+	if !query.Has(adminapi.MaxRemoved) && !query.Has(adminapi.Mark) {
+		return allowed, nil
 	}
-	messages, err := input.Number(r.URL.Query().Get(adminapi.MaxRemoved))
-	if err != nil {
-		return 0, badRequest(fmt.Errorf("%s: %w", adminapi.MaxRemoved, err))
+	messages, mark := uint64(math.MaxUint64), uint64(0)
+	if query.Has(adminapi.MaxRemoved) {
+		if messages, err = input.Number(query.Get(adminapi.MaxRemoved)); err != nil {
+			return allowed, badRequest(fmt.Errorf("%s: %w", adminapi.MaxRemoved, err))
+		}
+	}
+	if text := query.Get(adminapi.Mark); query.Has(adminapi.Mark) {
+		if mark, err = strconv.ParseUint(text, 16, 64); err != nil || mark == 0 {
+			return allowed, badRequest(fmt.Errorf("mark %.60q: want the mark of the queue, topic or subscription", text))
+		}
 	}
 	level, err := read(a, r, levelOf)
 	if err != nil || !command.ChangesAreGuarded.In(level) {
-		return 0, err
+		return allowed, err
 	}
-	return command.AtMost(messages), nil
+	return command.AtMost(messages, command.Fingerprint(mark)), nil
 }
 
 // takeOnlyNew reports whether a request has If-None-Match: *, and removes that. It is for commands that check this

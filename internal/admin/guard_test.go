@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -46,6 +47,70 @@ func TestRemovalSparesAMessageThatArrivesAtTheLastMoment(t *testing.T) {
 	}
 }
 
+// markOf returns the mark of an address, or of the first subscription in a list.
+func (b *broker) markOf(path string) string {
+	b.t.Helper()
+	_, answer := b.request(http.MethodGet, path, nil)
+	found := regexp.MustCompile(`"mark":"(\w+)"`).FindStringSubmatch(answer)
+	if found == nil {
+		b.t.Fatalf("%s has no mark: %s", path, answer)
+	}
+	return found[1]
+}
+
+func TestRemovalSparesAnotherMessageOfTheSameNumber(t *testing.T) {
+	plain := message.AppendAMQPValue(nil, "m")
+	urgent := append(message.AppendHeader(nil, &message.Header{Priority: 9}), plain...)
+	for _, request := range []string{
+		"DELETE q", "POST q purge", "DELETE t", "POST t purge", "DELETE t subscriptions ID", "POST t subscriptions ID purge",
+	} {
+		name := strings.Fields(request)[1]
+		send, purge := &command.Publish{Address: name, Message: plain}, &command.QueuePurge{Name: name}
+		changes := map[string][]command.Command{
+			"replaced":            {purge, send},
+			"by another priority": {purge, &command.Publish{Address: name, Message: urgent}},
+		}
+		if name == "q" {
+			changes["created again"] = []command.Command{&command.QueueDelete{Name: name}, &command.QueueCreate{Name: name}, send}
+		}
+		for how, change := range changes {
+			t.Run(request+" "+how, func(t *testing.T) {
+				b := newAdministeredBroker(t, command.Level)
+				b.wantStatus(http.StatusCreated, http.MethodPost, adminapi.Path("queues", "t", "subscriptions"),
+					adminapi.NewSubscription{Name: "all", User: "team"})
+				words := strings.Fields(strings.Replace(request, "ID", showID(b.Machine.SubscriptionsOf("t", 0)[0].ID), 1))
+				method, path := words[0], atMost(adminapi.Path(append([]string{"queues"}, words[1:]...)...), 1)+"&mark="
+				source := adminapi.Path("queues", name)
+				if strings.Contains(request, "ID") {
+					source = adminapi.Path("subscriptions")
+				}
+				b.must(send)
+				seen := b.markOf(source)
+				for _, c := range change {
+					b.must(c)
+					b.pass(1)
+				}
+				b.wantStatus(http.StatusPreconditionFailed, method, path+seen, nil)
+				b.wantStatus(http.StatusBadRequest, method, path+"none", nil)
+				seen = b.markOf(source)
+				b.Reload()
+				if _, answer := b.request(method, path+seen, nil); !strings.Contains(answer, `"removed":1`) {
+					t.Errorf("with the present mark: %s", answer)
+				}
+			})
+		}
+	}
+}
+
+func TestMarkStopsNoRemovalThatLosesNothing(t *testing.T) {
+	b, path := newAdministeredBroker(t, command.Level), adminapi.Path("queues", "q")
+	seen := b.markOf(path)
+	b.must(&command.Publish{Address: "q", Message: message.AppendAMQPValue(nil, "m")})
+	b.wantStatus(http.StatusPreconditionFailed, http.MethodDelete, path+"?mark="+seen, nil)
+	b.wantStatus(http.StatusOK, http.MethodPost, path+"/purge", nil)
+	b.wantStatus(http.StatusOK, http.MethodDelete, path+"?mark="+seen, nil)
+}
+
 func TestConditionalPutLosesToAChangeThroughAnotherNode(t *testing.T) {
 	limit := func(n uint64) []command.PolicyValue {
 		return []command.PolicyValue{{Setting: command.MaxMessages, Number: n}}
@@ -76,6 +141,17 @@ func TestConditionalPutLosesToAChangeThroughAnotherNode(t *testing.T) {
 		b.wantStatus(http.StatusPreconditionFailed, http.MethodPut, path, c.body)
 		b.wantStatus(http.StatusOK, http.MethodPut, path, c.body)
 	}
+}
+
+func TestRunLosesToAChangeOfItsSchedule(t *testing.T) {
+	b, path := newAdministeredBroker(t, command.Level), adminapi.Path("schedules", "x", "run")
+	sendingTo := func(to string) command.Command {
+		return &command.SchedulePut{Schedule: command.Schedule{Name: "x", To: to, Cron: "@daily", Body: to}}
+	}
+	b.must(sendingTo("q"))
+	b.meanwhile = []command.Command{sendingTo("r")}
+	b.wantStatus(http.StatusPreconditionFailed, http.MethodPost, path, nil)
+	b.wantStatus(http.StatusOK, http.MethodPost, path, nil)
 }
 
 func TestConditionsProposeNothingThatTheLastReleaseCannotRead(t *testing.T) {

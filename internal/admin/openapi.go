@@ -15,6 +15,7 @@ var parameterDocs = map[string]string{
 	"replaces":       "another route, which is removed in the same step if it exists; needs feature level 6",
 	"kind":           "queue or topic; the request is refused if the address exists and is of the other kind",
 	"max-removed":    "from feature level 11, the request fails with 412 if it would remove more messages than this",
+	"mark":           "from feature level 11, the request fails with 412 if messages have arrived since this mark",
 	"routes":         `true also puts the routes of a JSON body {"routes": {NAME: RouteSpec}}, in the same step`,
 	"id":             "a duplicate ID to look up",
 	"key":            "the end of the message's ID, random by default; a repeat with the same key is a duplicate",

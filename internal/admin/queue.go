@@ -25,6 +25,7 @@ func showQueue(q *state.Watched) adminapi.Queue {
 		Delayed:        q.Delayed,
 		OnHold:         q.OnHold,
 		Bytes:          q.Bytes,
+		Mark:           showID(q.Mark),
 		Consumers:      q.Links,
 		Subscriptions:  q.Subscriptions,
 		Ages:           adminapi.Ages(q.Ages),
@@ -176,7 +177,7 @@ func showSubscription(s *state.SubscriptionInfo) (shown adminapi.Subscription, t
 		ID: showID(s.ID), Topic: s.Topic, Name: s.Name, User: s.Principal, Client: s.ContainerID,
 		Durable: s.Durable, Shared: s.Shared, Depth: s.Depth, InFlight: s.InFlight, Consumers: s.Links,
 		Paused: s.Paused, SelectorText: selectorText(s.Selector), Ages: adminapi.Ages(s.Ages), ExpiresIn: s.ExpiresIn,
-		Undeclarable: s.Durable && !s.Declarable, Implicit: s.Implicit, Declared: s.Declared,
+		Undeclarable: s.Durable && !s.Declarable, Implicit: s.Implicit, Declared: s.Declared, Mark: showID(s.Mark),
 	}, s.Topic
 }
 

@@ -45,7 +45,7 @@ func (c *call) deleteAddress(kind, name string) error {
 		return err
 	}
 	c.warnIfKept(q)
-	return c.removeMessages(adminapi.DeleteQueue(name).With(adminapi.OfKind(kind)), "deleted", depthOf(q))
+	return c.removeMessages(adminapi.DeleteQueue(name).With(adminapi.OfKind(kind)), "deleted", seenIn(q))
 }
 
 // purgeAddress removes the messages that no consumer holds, in one step.
@@ -54,7 +54,7 @@ func (c *call) purgeAddress(kind, name string) error {
 	if err != nil {
 		return err
 	}
-	what, from, loses, said := "all waiting messages", kind+" "+name, true, depthOf(q)
+	what, from, loses, said := "all waiting messages", kind+" "+name, true, seenIn(q)
 	if q != nil {
 		waiting := q.Depth - min(q.Depth, q.InFlight)
 		if c.is("dry-run") {
@@ -66,7 +66,7 @@ func (c *call) purgeAddress(kind, name string) error {
 			what = "up to " + input.Counted(q.Depth, "message")
 			from += " and its " + input.Counted(q.Subscriptions, "subscription")
 		} else {
-			said = &waiting
+			said.Messages = waiting
 		}
 	}
 	if q == nil || q.Depth > 0 {
@@ -80,35 +80,39 @@ func (c *call) purgeAddress(kind, name string) error {
 
 func (c *call) printDryRun(name, done string, messages uint64) error {
 	return c.printResult(object{"name": name, "removed": messages, "dry_run": true},
-		"%s would be %s: %d messages", name, done, messages)
+		"%s would be %s: %s", name, done, input.Counted(messages, "message"))
 }
 
-func depthOf(q *adminapi.Queue) *uint64 {
+func seenIn(q *adminapi.Queue) *adminapi.Seen {
 	if q == nil {
 		return nil
 	}
-	return &q.Depth
+	return &adminapi.Seen{Messages: q.Depth, Mark: q.Mark}
 }
 
-// doRemoval makes a request that removes messages. If there are more than the user was told, it asks again. said is nil
-// if the user has agreed to an unknown number.
-func (c *call) doRemoval(r adminapi.Request[adminapi.Done], said *uint64) (adminapi.Done, error) {
+// doRemoval makes a request that removes messages of the first argument. If there are others than the user was told, it
+// asks again. said is nil if the user has agreed to an unknown number.
+func (c *call) doRemoval(r adminapi.Request[adminapi.Done], said *adminapi.Seen) (adminapi.Done, error) {
 	if said != nil && c.guardsLoss() {
-		done, err := ask(c, r.With(adminapi.RemovingAtMost(*said)))
+		done, err := ask(c, r.With(said.Only()...))
 		if adminapi.StatusOf(err) != http.StatusPreconditionFailed {
 			return done, err
 		}
-		if err := c.confirmLoss(true, "More messages have arrived. Remove whatever is there?"); err != nil {
+		if err := c.confirmNewMessages(c.args[0]); err != nil {
 			return done, err
 		}
 	}
 	return ask(c, r)
 }
 
-func (c *call) removeMessages(r adminapi.Request[adminapi.Done], done string, said *uint64) error {
+func (c *call) confirmNewMessages(place string) error {
+	return c.confirmLoss(true, "More messages have arrived for %s. Remove whatever is there?", place)
+}
+
+func (c *call) removeMessages(r adminapi.Request[adminapi.Done], done string, said *adminapi.Seen) error {
 	answer, err := c.doRemoval(r, said)
 	if err != nil {
 		return err
 	}
-	return c.printResult(answer, "%s was %s: %d messages", answer.Name, done, answer.Removed)
+	return c.printResult(answer, "%s was %s: %s", answer.Name, done, input.Counted(answer.Removed, "message"))
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -124,8 +125,7 @@ func applyDefinitions(c *call, really bool) error {
 		result["kept"] = kept
 	}
 	for i := 0; really && i < len(changes); i++ {
-		changes[i].AnyMessages = c.is("force") && c.is("yes")
-		if err = changes[i].Apply(c.Context(), c.api); err != nil {
+		if err = applyChange(c, &changes[i]); err != nil {
 			err = fmt.Errorf("%s %s: %w; %d of %d changes were made", changes[i].Kind, changes[i].Name, err, i, len(changes))
 			changes = changes[:i]
 		}
@@ -145,13 +145,28 @@ func applyDefinitions(c *call, really bool) error {
 	}))
 }
 
+// applyChange makes a change. With --force, it asks again if that would delete messages which have just arrived.
+func applyChange(c *call, x *definitions.Change) error {
+	x.AnyMessages = c.is("force") && c.is("yes")
+	err := x.Apply(c.Context(), c.api)
+	deletes := x.Seen.Mark != ""
+	if !deletes || adminapi.StatusOf(err) != http.StatusPreconditionFailed || !c.is("force") {
+		return err
+	}
+	if err := c.confirmNewMessages(x.Kind + " " + x.Name); err != nil {
+		return err
+	}
+	x.AnyMessages = true
+	return x.Apply(c.Context(), c.api)
+}
+
 // allowRemovals refuses to delete a subscription, or an address that is in use, without --force. It then lists all
 // that would be removed, and asks.
 func allowRemovals(c *call, changes []definitions.Change) error {
 	var list []string
 	loses := false
 	for _, x := range changes {
-		loses = loses || x.Messages > 0
+		loses = loses || x.Seen.Messages > 0
 		switch {
 		case x.InUse != "" && !c.is("force"):
 			return x.NeedsForce("use --force")

@@ -32,10 +32,13 @@ func TestRemovalsSpareALateMessage(t *testing.T) {
 		wantText(t, line, o.run(exitOK, "queue purge late.q --yes")+o.run(exitOK, "topic purge late.t --yes"),
 			"late.q was purged: 1 ", "late.t was purged: 1 ")
 	}
-	wantText(t, "the count", delayed.run(exitOK, "sub purge late.t all --yes"), "with 1 messages was purged")
+	wantText(t, "the count", delayed.run(exitOK, "sub purge late.t all --yes"), "with 1 message was purged")
 	o.all("queue purge late.q --yes")
 	wantText(t, "a prefix", o.run(exitFailed, "msg send topic://late.t m"), `write "late.t"`)
 	wantText(t, "a prune", delayed.apply(exitFailed, "topics: [late.t]", "--prune"), "has risen to 1")
+	o.all("queue purge late.q --yes")
+	wantText(t, "a forced prune", delayed.apply(exitFailed, "topics: [late.t]", "--prune --force"),
+		"More messages have arrived for queue late.q")
 	wantText(t, "with --yes", delayed.run(exitOK, "queue rm late.q --yes"), "deleted: 2 messages")
 }
 

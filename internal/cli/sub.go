@@ -76,17 +76,17 @@ func purgeSub(c *call, x adminapi.Subscription) error {
 	return c.changeSub(x, adminapi.PurgeSubscription(x.Topic, x.ID), "purged", &waiting)
 }
 
-// changeSub makes a request about a subscription. said is as for doRemoval, and nil if it removes no message.
+// changeSub makes a request about a subscription. said counts the messages that it may remove, or is nil for none.
 func (c *call) changeSub(x adminapi.Subscription, r adminapi.Request[adminapi.Done], done string, said *uint64) error {
-	const subject = "subscription %q with %d messages"
+	const subject = "subscription %q with %s"
 	if said == nil || c.is("dry-run") {
-		return change(c, r, fmt.Sprintf(subject, x.Name, x.Depth), done)
+		return change(c, r, fmt.Sprintf(subject, x.Name, input.Counted(x.Depth, "message")), done)
 	}
-	answer, err := c.doRemoval(r, said)
+	answer, err := c.doRemoval(r, &adminapi.Seen{Messages: *said, Mark: x.Mark})
 	if err != nil {
 		return err
 	}
-	return c.printResult(answer, subject+" was %s", x.Name, answer.Removed, done)
+	return c.printResult(answer, subject+" was %s", x.Name, input.Counted(answer.Removed, "message"), done)
 }
 
 func createSubCommand() *cobra.Command {

@@ -31,11 +31,23 @@ var (
 	WithoutStandbys = Parameter{"standbys", "false"}
 )
 
-// MaxRemoved is the query parameter that limits how many messages a deletion or a purge may remove.
-const MaxRemoved = "max-removed"
+// These query parameters limit how many messages a deletion or a purge may remove, and which.
+const (
+	MaxRemoved = "max-removed"
+	Mark       = "mark"
+)
 
-// RemovingAtMost makes a deletion or a purge fail with 412 if it would remove more messages.
-func RemovingAtMost(messages uint64) Parameter { return Parameter{MaxRemoved, fmt.Sprint(messages)} }
+// Seen describes the messages that a user has agreed to remove.
+type Seen struct {
+	Messages uint64
+	// Mark is the [Queue.Mark] that was read together with their number. A node of an older release gives none.
+	Mark string
+}
+
+// Only returns the parameters that make a deletion or a purge fail with 412 if it would remove other messages.
+func (s Seen) Only() []Parameter {
+	return []Parameter{{MaxRemoved, fmt.Sprint(s.Messages)}, Parameter{Mark, s.Mark}.If(s.Mark != "")}
+}
 
 // OfKind makes a request fail if its address exists and is not of this kind: KindQueue, KindTopic, or "" for either.
 func OfKind(kind string) Parameter { return Parameter{"kind", kind} }

@@ -32,6 +32,8 @@ type Queue struct {
 	Bytes         uint64 `json:"bytes"`
 	Consumers     int    `json:"consumers"`
 	Subscriptions int    `json:"subscriptions"`
+	// Mark changes whenever a message arrives, and if the address is created again. It is the same on all nodes.
+	Mark string `json:"mark"`
 	Ages
 	// Stored, Delivered, Redelivered and Consumed count messages since the responding node started.
 	Stored      uint64 `json:"stored"`
@@ -94,6 +96,8 @@ type Subscription struct {
 	Implicit bool `json:"implicit,omitempty"`
 	// Declared is true if an operator has created it, or created it again. No client can then replace or delete it.
 	Declared bool `json:"declared"`
+	// Mark is that of its topic.
+	Mark string `json:"mark"`
 }
 
 // CheckName validates the name of a new queue, so that an invalid name is refused before it reaches the log.

@@ -38,8 +38,9 @@ type Definitions struct {
 	Force bool `json:"force,omitempty"`
 	// Plan, if set, is the ID of a Plan. Nothing is applied if the changes are no longer those.
 	Plan string `json:"plan,omitempty"`
-	// MaxRemoved, if set, limits the messages of all that it deletes. Otherwise Force allows any number.
-	MaxRemoved *uint64 `json:"max_removed,omitempty"`
+	// Marks, if present, has the marks of a plan's changes. No message that has arrived since is deleted then.
+	// Otherwise Force allows that.
+	Marks []string `json:"marks,omitzero"`
 	// ForDevelopment skips users, roles, bridges and all owners. Only a node sets it, for its own start.
 	ForDevelopment bool `json:"-"`
 }
@@ -53,8 +54,6 @@ type Plan struct {
 	// Warnings says which routes are suspended once all changes are made, and what stays of removed users.
 	Warnings []string `json:"warnings,omitempty"`
 	Risk     Risk     `json:"risk"`
-	// Messages counts those of the addresses and subscriptions that it deletes.
-	Messages uint64 `json:"messages"`
 	// Applied counts the changes that this request made. If Changes is not empty afterwards, time ran out: repeat the
 	// request with the new ID.
 	Applied int `json:"applied"`
@@ -71,6 +70,8 @@ type PlannedChange struct {
 	To  string `json:"to"`
 	// InUse describes what would be lost by removing an address.
 	InUse string `json:"in_use"`
+	// Mark is that of the address or subscription, if the change deletes messages.
+	Mark string `json:"mark,omitempty"`
 }
 
 // BadRequest returns err as an answer with status 400.

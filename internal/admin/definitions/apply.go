@@ -86,13 +86,16 @@ var deletions = map[string]func(name string) adminapi.Request[adminapi.Done]{
 
 func (c *Change) remove(ctx context.Context, api adminapi.Client) error {
 	var deletion adminapi.Request[adminapi.Done]
-	switch limit := adminapi.RemovingAtMost(c.Messages).If(!c.AnyMessages); c.Kind {
+	switch c.Kind {
 	case adminapi.KindQueue, adminapi.KindTopic:
-		deletion = adminapi.DeleteQueue(c.Name).With(adminapi.OfKind(c.Kind), limit)
+		deletion = adminapi.DeleteQueue(c.Name).With(adminapi.OfKind(c.Kind))
 	case kindSubscription:
-		deletion = adminapi.DeleteSubscription(c.deletes.Topic, c.deletes.ID).With(limit)
+		deletion = adminapi.DeleteSubscription(c.deletes.Topic, c.deletes.ID)
 	default:
-		deletion = deletions[c.Kind](c.Name)
+		return unless(http.StatusNotFound, deletions[c.Kind](c.Name).Run(ctx, api))
+	}
+	if !c.AnyMessages {
+		deletion = deletion.With(c.Seen.Only()...)
 	}
 	return unless(http.StatusNotFound, deletion.Run(ctx, api))
 }

@@ -6,6 +6,7 @@ package definitions
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -67,8 +68,11 @@ func (f *File) TrimForDevelopment(have *File) error {
 // file could not create in an empty cluster.
 func Export(ctx context.Context, api adminapi.Client) (*File, error) {
 	q := adminapi.FieldsOf[adminapi.Queue]()
-	needed := adminapi.Keys(&q.Name, &q.Kind, &q.Temporary, &q.Depth, &q.Bytes, &q.Consumers, &q.Subscriptions)
+	needed := adminapi.Keys(&q.Name, &q.Kind, &q.Temporary, &q.Depth, &q.Bytes, &q.Consumers, &q.Subscriptions, &q.Mark)
 	queues, err := adminapi.ListQueues().With(adminapi.Only(needed...)).All(ctx, api)
+	if adminapi.StatusOf(err) == http.StatusBadRequest { // a node of an older release lacks a field
+		queues, err = adminapi.ListQueues().All(ctx, api)
+	}
 	if err != nil {
 		return nil, err
 	}

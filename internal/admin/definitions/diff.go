@@ -29,9 +29,9 @@ type Change struct {
 	// InUse describes what would be lost by removing an address, or by deleting or transferring a subscription. It may
 	// be empty.
 	InUse string `json:"in_use,omitempty"`
-	// Messages counts the messages that it deletes. Apply fails if there are more by then, unless AnyMessages is set.
-	Messages    uint64 `json:"-"`
-	AnyMessages bool   `json:"-"`
+	// Seen describes the messages that it deletes. Apply fails if there are others by then, unless AnyMessages is set.
+	Seen        adminapi.Seen `json:"-"`
+	AnyMessages bool          `json:"-"`
 	// Replaces is the old name of a renamed route. The next change removes it, unless the cluster has done so with this.
 	Replaces string `json:"-"`
 	// WithSource marks a route that the creation of its source has put already.
@@ -112,7 +112,7 @@ func Diff(have, want *File, prune bool) (changes []Change, kept []Kept, err erro
 			kept = append(kept, Kept{q.Kind, name, reason})
 			continue
 		}
-		c := Change{Action: Remove, Kind: q.Kind, Name: name, Messages: q.Depth}
+		c := Change{Action: Remove, Kind: q.Kind, Name: name, Seen: adminapi.Seen{Messages: q.Depth, Mark: q.Mark}}
 		if q.Depth > 0 || q.Consumers+q.Subscriptions > 0 {
 			c.InUse = input.Counted(q.Depth, "message") + ", " + input.Counted(q.Consumers, "consumer") + ", " +
 				input.Counted(q.Subscriptions, "subscription")

@@ -280,7 +280,7 @@ func pruneSubscriptions(have, want *File, removedTopics map[string]bool) (change
 func (c *Change) noteDeletion(old *adminapi.Subscription) {
 	c.deletes = new(*old)
 	c.InUse = input.Counted(old.Depth, "message") + ", " + input.Counted(old.Consumers, "consumer")
-	c.Messages = old.Depth
+	c.Seen = adminapi.Seen{Messages: old.Depth, Mark: old.Mark}
 	if old.Consumers > 0 {
 		c.loss = fmt.Sprintf("subscription %s would be deleted, and has consumers: stop them first", c.Name)
 	}

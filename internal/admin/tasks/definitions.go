@@ -77,11 +77,8 @@ func (Service) Apply(
 			Text: "the cluster has changed since the comparison, and nothing more was applied: compare again",
 		}
 	}
-	if want.MaxRemoved != nil && plan.Messages > *want.MaxRemoved {
-		return plan, &adminapi.StatusError{
-			Code: http.StatusPreconditionFailed,
-			Text: fmt.Sprint("nothing more was applied, because the number of messages to delete has risen to ", plan.Messages),
-		}
+	if err := checkMarks(plan.Changes, want.Marks); err != nil {
+		return plan, err
 	}
 	if err := definitions.Check(ctx, api, changes); err != nil {
 		return plan, err
@@ -100,16 +97,29 @@ func (Service) Apply(
 		if plan.Applied > 0 && changes[plan.Applied-1].Replaces == "" && !c.WithSource && time.Now().After(until) {
 			break
 		}
-		c.AnyMessages = want.Force && want.MaxRemoved == nil
+		c.AnyMessages = want.Force && want.Marks == nil
 		if err := c.Apply(ctx, api); err != nil {
 			return plan, fmt.Errorf("%s %s: %w; %d of %d changes were made", c.Kind, c.Name, err, plan.Applied, len(changes))
 		}
 		plan.Applied++
-		plan.Messages -= c.Messages
 	}
 	plan.Changes = plan.Changes[plan.Applied:]
 	plan.ID = planID(plan.Changes)
 	return plan, nil
+}
+
+// checkMarks refuses changes that would delete messages which have arrived since marks were read, unless that is nil.
+func checkMarks(changes []adminapi.PlannedChange, marks []string) error {
+	slices.Sort(marks)
+	for _, c := range changes {
+		if _, seen := slices.BinarySearch(marks, c.Mark); marks != nil && c.Mark != "" && !seen {
+			return &adminapi.StatusError{
+				Code: http.StatusPreconditionFailed,
+				Text: fmt.Sprintf("nothing more was applied, because new messages have arrived for %s %s", c.Kind, c.Name),
+			}
+		}
+	}
+	return nil
 }
 
 // compare returns the changes that want needs, and the same as a plan.
@@ -146,9 +156,11 @@ func compare(
 		if err = cmp.Or(err, err2); err != nil {
 			return nil, plan, err
 		}
-		plan.Messages += c.Messages
-		plan.Changes = append(plan.Changes,
-			adminapi.PlannedChange{Action: c.Action, Kind: c.Kind, Name: c.Name, Was: was, To: to, InUse: c.InUse})
+		planned := adminapi.PlannedChange{Action: c.Action, Kind: c.Kind, Name: c.Name, Was: was, To: to, InUse: c.InUse}
+		if c.Seen.Messages > 0 {
+			planned.Mark = c.Seen.Mark
+		}
+		plan.Changes = append(plan.Changes, planned)
 	}
 	for _, k := range kept {
 		plan.Kept = append(plan.Kept, fmt.Sprintf("%s %s is kept: %s", k.Kind, k.Name, k.Reason))

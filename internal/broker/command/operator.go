@@ -75,16 +75,16 @@ func (c *SubscriptionChange) Header() Header {
 	return Header{Kind: KindSubscriptionChange, Level: Level2, From: FromNode, Request: &c.Request, Answer: EffectQueue}
 }
 
-func (c *SubscriptionChange) level() uint32 { return guardLevel(c.Allowed) }
+func (c *SubscriptionChange) level() uint32 { return guardLevel(c.Allowed.Below) }
 
 func (c *SubscriptionChange) append(dst []byte) []byte {
 	dst = append(appendUint(appendString(appendUint(dst, c.Request), c.Topic), c.ID), byte(c.Action))
-	return appendGuard(dst, c.Allowed)
+	return c.Allowed.append(dst)
 }
 
 func (c *SubscriptionChange) decode(r *reader) {
 	*c = SubscriptionChange{Request: r.Uint(), Topic: r.Text(), ID: r.Uint(), Action: SubscriptionAction(r.Byte())}
-	c.Allowed = readGuard[Allowance](r)
+	c.Allowed = r.allowance()
 }
 
 // QueuePause pauses or resumes the deliveries of a queue or topic. A paused address still accepts messages.

@@ -72,15 +72,15 @@ func (c *QueueDelete) Header() Header {
 	}
 }
 
-func (c *QueueDelete) level() uint32 { return guardLevel(c.Allowed) }
+func (c *QueueDelete) level() uint32 { return guardLevel(c.Allowed.Below) }
 
 func (c *QueueDelete) append(dst []byte) []byte {
-	return appendGuard(appendQueue(dst, c.Conn, c.Request, c.Name), c.Allowed)
+	return c.Allowed.append(appendQueue(dst, c.Conn, c.Request, c.Name))
 }
 
 func (c *QueueDelete) decode(r *reader) {
 	c.Conn, c.Request, c.Name = r.queue()
-	c.Allowed = readGuard[Allowance](r)
+	c.Allowed = r.allowance()
 }
 
 // QueuePurge removes the messages that are in the queue now, except those in flight. EffectQueue answers it
@@ -105,15 +105,15 @@ func (c *QueuePurge) Header() Header {
 	}
 }
 
-func (c *QueuePurge) level() uint32 { return guardLevel(c.Allowed) }
+func (c *QueuePurge) level() uint32 { return guardLevel(c.Allowed.Below) }
 
 func (c *QueuePurge) append(dst []byte) []byte {
-	return appendGuard(appendQueue(dst, c.Conn, c.Request, c.Name), c.Allowed)
+	return c.Allowed.append(appendQueue(dst, c.Conn, c.Request, c.Name))
 }
 
 func (c *QueuePurge) decode(r *reader) {
 	c.Conn, c.Request, c.Name = r.queue()
-	c.Allowed = readGuard[Allowance](r)
+	c.Allowed = r.allowance()
 }
 
 func appendQueue(dst []byte, conn ConnID, request uint64, name string) []byte {

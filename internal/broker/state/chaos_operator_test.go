@@ -15,10 +15,12 @@ var operatorCommands = []generator{
 		}
 	}),
 	weighted(3, func(c *chaos, p *peer) *command.QueueDelete {
-		return &command.QueueDelete{Conn: pick(c, 0, p.id), Name: c.queue(), Allowed: c.allowance()}
+		conn, name := pick(c, 0, p.id), c.queue()
+		return &command.QueueDelete{Conn: conn, Name: name, Allowed: c.allowance(name)}
 	}),
 	weighted(10, func(c *chaos, p *peer) *command.QueuePurge {
-		return &command.QueuePurge{Conn: pick(c, 0, p.id), Name: c.queueOrHistory(), Allowed: c.allowance()}
+		conn, name := pick(c, 0, p.id), c.queueOrHistory()
+		return &command.QueuePurge{Conn: conn, Name: name, Allowed: c.allowance(name)}
 	}),
 	weighted(3, func(c *chaos, _ *peer) *command.QueuePause {
 		return &command.QueuePause{Name: c.queue(), Paused: c.chance(30)}
@@ -33,7 +35,7 @@ var operatorCommands = []generator{
 	weighted(8, func(c *chaos, _ *peer) *command.SubscriptionChange {
 		topic, id := c.subscriptionID()
 		action := command.SubscriptionAction(c.n(5))
-		return &command.SubscriptionChange{Topic: topic, ID: id, Action: action, Allowed: c.allowance()}
+		return &command.SubscriptionChange{Topic: topic, ID: id, Action: action, Allowed: c.allowance(topic)}
 	}),
 	weighted(4, func(c *chaos, _ *peer) *command.SubscriptionTransfer {
 		topic, id := c.subscriptionID()
@@ -60,8 +62,10 @@ var operatorCommands = []generator{
 		}
 	}),
 	weighted(4, func(c *chaos, _ *peer) *command.ScheduleChange {
+		name := pick(c, "s0", "s1")
 		return &command.ScheduleChange{
-			Name: pick(c, "s0", "s1"), Action: command.ScheduleAction(c.n(4)), By: c.caller(), Message: c.message(),
+			Name: name, Action: command.ScheduleAction(c.n(5)), By: c.caller(), Message: c.message(),
+			Expects: c.expectation(c.m.crontab.fingerprint(name)),
 		}
 	}),
 	weighted(8, func(c *chaos, _ *peer) *command.ScheduleAdvance {
@@ -103,11 +107,15 @@ func (c *chaos) caller() string { return onlyIf(c.chance(40), c.user()) }
 // hasGuard reports whether a command is to depend on what its operator has read.
 func (c *chaos) hasGuard() bool { return c.m.cluster.level.number >= command.Level11 && c.chance(20) }
 
-func (c *chaos) allowance() command.Allowance {
+func (c *chaos) allowance(name string) command.Allowance {
 	if !c.hasGuard() {
-		return 0
+		return command.Allowance{}
 	}
-	return command.AtMost(pick[uint64](c, 0, 3, 1000))
+	var present command.Fingerprint
+	if a := c.m.addresses.readable(name); a != nil {
+		present = a.mark()
+	}
+	return command.AtMost(pick[uint64](c, 0, 3, 1000), pick(c, 0, present, present, command.MarkOf()))
 }
 
 // expectation returns no fingerprint, the present one, or one that may be stale.

@@ -9,7 +9,7 @@ func (op *operator) checkQueueDelete(c *command.QueueDelete, p *plan) checkResul
 	if result := op.addresses.checkQueue(c.Name, p); result != proceed {
 		return result
 	}
-	if refused := checkAllowance(c.Allowed, p.address.info().Depth); refused != nil {
+	if refused := p.address.checkAllowance(c.Allowed, p.address.info().Depth); refused != nil {
 		return p.refuse(refused)
 	}
 	return proceed
@@ -26,7 +26,7 @@ func (op *operator) checkQueuePurge(c *command.QueuePurge, p *plan) checkResult 
 	if !q.Topic { // a message that one subscription's consumer holds may still wait in another
 		q.Depth -= q.InFlight
 	}
-	if refused := checkAllowance(c.Allowed, q.Depth); refused != nil {
+	if refused := p.address.checkAllowance(c.Allowed, q.Depth); refused != nil {
 		return p.refuse(refused)
 	}
 	return proceed
@@ -69,7 +69,7 @@ func (op *operator) checkSubscriptionChange(c *command.SubscriptionChange, p *pl
 		return refusal(command.CondLocked, "subscription %q is in use: close its consumers first", s.fullName())
 	}
 	p.subscription = s
-	return checkAllowance(c.Allowed, s.waiting()+s.notDue())
+	return s.address.checkAllowance(c.Allowed, s.waiting()+s.notDue())
 }
 
 func (op *operator) changeSubscriptionChange(c *command.SubscriptionChange, p *plan) command.Effect {

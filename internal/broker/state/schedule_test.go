@@ -107,6 +107,16 @@ func TestScheduledMessageLeavesNothingBehind(t *testing.T) {
 	}
 }
 
+func TestPurgeSparesAScheduledMessageThatIsNewerThanItsMark(t *testing.T) {
+	p := withEmptyTopic(newBroker(t))
+	p.trySchedule("seen")
+	seen, _ := p.m.Watch("t", p.wall)
+	p.trySchedule("new")
+	p.wantRefused(&command.QueuePurge{Request: 1, Name: "t", Allowed: command.AtMost(2, seen.Mark)},
+		command.EffectQueue, command.CondChanged)
+	p.wantDelayed("t", 2)
+}
+
 func TestScheduledMessagesCountAgainstTheLimitOfTheirTopic(t *testing.T) {
 	p := withEmptyTopic(newBroker(t))
 	whenFull := func(rule uint64) { p.policy("t", number(command.MaxMessages, 1), number(command.WhenFull, rule)) }

@@ -90,6 +90,8 @@ type Watched struct {
 	QueueInfo
 	Traffic
 	Ages
+	// Mark changes whenever a message is stored in the address. A [command.Allowance] can depend on it.
+	Mark command.Fingerprint
 	// Full is true while its senders get no credit because it has reached a limit. Temporary is true if it
 	// belongs to a connection.
 	Paused, Full, Temporary bool
@@ -112,6 +114,7 @@ func (v *View) watch(a *address, now int64) Watched {
 	delays := v.delaysOf(a)
 	w := Watched{
 		QueueInfo: v.describe(a, delays), Traffic: a.traffic, Paused: a.pause != nil, Full: a.throttled, Temporary: a.owned(),
+		Mark: a.mark(),
 	}
 	w.History = v.historyWith(a.name, v.policies.rulesOf(a))
 	if ids := v.duplicates.byName[a.name]; ids != nil {
@@ -148,6 +151,9 @@ func (v *View) Watch(name string, now int64) (w Watched, ok bool) {
 		h := v.History(origin)
 		w.History = h
 		w.QueueInfo = QueueInfo{Name: name, Incarnation: h.Incarnation, Depth: h.Records, Bytes: h.Bytes}
+		if records := v.addresses.readable(name); records != nil {
+			w.Mark = records.mark()
+		}
 		return w, h.Records > 0 || v.addresses.isEmptyHistory(name)
 	}
 	return w, false
@@ -183,6 +189,8 @@ type SubscriptionInfo struct {
 	Declarable, Implicit bool
 	// Declared is true if only an operator can replace or delete it.
 	Declared bool
+	// Mark is that of its topic.
+	Mark command.Fingerprint
 }
 
 // Subscriptions describes the subscriptions of all topics, by topic and ID. now is as for Watch.
@@ -211,7 +219,7 @@ func (v *View) describeSubscription(s *subscription, delays delayIndex, now int6
 		Subscription: s.options, ID: s.id, Topic: s.address.name, Principal: s.key.principal, ContainerID: s.key.container,
 		Depth: s.depth(), InFlight: s.inFlight, Links: s.attached(), Paused: s.paused(),
 		Ended: s.ending, Selector: s.filter.info(), Declarable: s.isDeclarable(), Implicit: s.takesFilter(),
-		Declared: s.declared,
+		Declared: s.declared, Mark: s.address.mark(),
 	}
 	v.raiseAges(&x.Ages, s, delays, now)
 	if left, ok := v.expiresIn(s, now); ok {

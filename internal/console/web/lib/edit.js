@@ -31,7 +31,10 @@ function differences(was, now, label = "") {
  * @param {unknown} now undefined if it is gone
  */
 export function staleError(was, now) {
-  if (!now) return new Error("nothing was saved, because someone has deleted it since you read it");
+  if (!now) {
+    return new Error("nothing was saved, because someone has deleted it since you read it. " +
+      "If you still want it, copy your text, close this dialog and add it again");
+  }
   return new Error(["nothing was saved, because it has changed since you read it:", ...differences(was, now),
     "Save again to replace that with what you see here"].join("\n"));
 }

@@ -12,7 +12,7 @@ import { list } from "../ui/list.js";
 import { badge, button, mono, muted, name } from "../ui/parts.js";
 import { figure } from "../ui/table.js";
 import { toast } from "../ui/toast.js";
-import { atMost, questionIfMore, waiting } from "./queue-actions.js";
+import { only, questionIfNew, waiting } from "./queue-actions.js";
 
 /** @param {{selector_text: string}} reader */
 const selectorOf = (reader) => (reader.selector_text ? mono(reader.selector_text) : figure(0));
@@ -59,7 +59,7 @@ function askChange(s, verb) {
     },
   }[verb];
   /** @param {API.Subscription} x */
-  const removed = (x) => (verb === "Purge" ? waiting(x) : x.depth);
+  const removed = (x) => ({ messages: verb === "Purge" ? waiting(x) : x.depth, mark: x.mark });
   ask({
     title: `${verb} subscription ${s.name || s.id}`, label: verb, loss,
     about: "The topic's other subscriptions are not affected.",
@@ -67,11 +67,11 @@ function askChange(s, verb) {
       if (!loss) return undefined;
       const query = { where: [`topic=${s.topic}`, `id=${s.id}`] };
       const [now = s] = (await request("GET", ["subscriptions"], { query })).data.subscriptions;
-      return questionIfMore(verb, removed(s), removed(now));
+      return questionIfNew(verb, s.topic, removed(s), removed(now));
     },
     command: () => command(`sub ${word}`, [s.topic, s.name || "-"], { id: s.id }),
     run: async (_, takesAll) => {
-      const query = loss ? atMost(removed(s), takesAll) : {};
+      const query = loss ? only(removed(s), takesAll) : {};
       await change(method, ["queues", s.topic, "subscriptions", s.id, ...path], { query });
       if (verb === "Resume" && (await get(["queues", s.topic])).paused) {
         return toast(`The subscription gets no messages until you resume the topic ${s.topic} too.`, "warning");

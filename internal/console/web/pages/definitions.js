@@ -47,13 +47,13 @@ async function remainder(want, plan) {
   /** @type {API.Plan} */
   const now = await change("POST", ["definitions", "diff"], { body: want });
   /** @param {API.PlannedChange} c */
-  const keyOf = (c) => JSON.stringify({ ...c, in_use: Boolean(c.in_use) });
+  const keyOf = (c) => JSON.stringify({ ...c, in_use: Boolean(c.in_use), mark: undefined });
   const shown = new Set(plan.changes.map(keyOf));
   return now.changes.every((c) => shown.has(keyOf(c))) ? now : plan;
 }
 
-/** @param {API.Plan} plan */
-const removalsOf = (plan) => plan.changes.filter((c) => c.action === "remove" || c.in_use)
+/** @param {API.PlannedChange[]} changes */
+const removalsOf = (changes) => changes.filter((c) => c.action === "remove" || c.in_use)
   .map((c) => `${c.kind} ${c.name}${c.in_use && `, with ${c.in_use}`}`);
 
 /** @param {string[]} items */
@@ -65,7 +65,8 @@ const listed = (items) => items.slice(0, 10).join("\n") + (items.length > 10 ? `
  * @param {HTMLElement} result
  */
 function askApply(want, plan, result) {
-  const said = removalsOf(plan);
+  const said = removalsOf(plan.changes);
+  const marks = new Set(plan.changes.flatMap((c) => c.mark ?? []));
   const removal = said.length > 0 && `This deletes for good:\n${listed(said)}`;
   const force = plan.changes.some((c) => c.in_use);
   let rest = plan;
@@ -76,16 +77,18 @@ function askApply(want, plan, result) {
     loss: [removal, riskText(plan.risk), ...plan.warnings?.map(sentence) ?? []].filter(Boolean).join("\n"),
     check: async () => {
       rest = await remainder(want, plan);
-      const now = removalsOf(rest);
-      const changed = now.filter((item) => !said.includes(item));
-      const text = `The list above is out of date. This now deletes:\n${listed([...new Set([...changed, ...now])])}`;
+      const now = removalsOf(rest.changes);
+      const withNew = removalsOf(rest.changes.filter((c) => c.mark && !marks.has(c.mark)));
+      const changed = [...withNew, ...now.filter((item) => !said.includes(item))];
+      const cause = withNew.length > 0 ? "New messages have arrived" : "The list above is out of date";
+      const text = `${cause}. This now deletes:\n${listed([...new Set([...changed, ...now])])}`;
       return [changed.length > 0 ? new Question(text, "Apply and delete whatever is there", anyMessages) : undefined,
         questionIfWorse(plan.risk, rest.risk, "Apply")];
     },
     command: () => command("def apply", [file], { prune: want.prune, force }),
     run: async (_, takesAll) => {
       while (rest.changes.length > 0) {
-        const limit = takesAll ? {} : { max_removed: rest.messages };
+        const limit = takesAll ? {} : { marks: [...marks] };
         rest = await change("POST", ["definitions", "apply"], { body: { ...want, ...limit, force, plan: rest.id } });
       }
       sessionStorage.removeItem(draftKey());

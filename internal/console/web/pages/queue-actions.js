@@ -28,18 +28,35 @@ function askPause(q) {
 /** @param {API.Queue} q */
 const howFinal = (q) => (q.message_history && !originOf(q.name) ? "(its history keeps copies)" : "for good");
 
+/** @typedef {{messages: number, mark: string}} Seen the messages that an action would delete */
+
+/** @type {(noun: string, said: number, now: number) => string} */
+const hasMore = (noun, said, now) => `it has ${count(now, noun)} now, and not ${number(said)}`;
+
 /**
- * Asks again if there is more to destroy than a dialog has said.
- * @param {string} verb
+ * Asks again if a deletion would end more subscriptions or consumers than its dialog has said.
+ * @param {string} noun
  * @param {number} said
  * @param {number} now
- * @param {string} [noun] of what is counted
  */
-export function questionIfMore(verb, said, now, noun = "message") {
+function questionIfMore(noun, said, now) {
   if (now <= said) return undefined;
-  const text = `Nothing was deleted, because it has ${count(now, noun)} now, and not ${number(said)}.`;
-  return noun === "message" ? new Question(text, `${verb} whatever is there`, anyMessages)
-    : new Question(text, `${verb} with all ${noun}s`, noun);
+  return new Question(`Nothing was deleted, because ${hasMore(noun, said, now)}.`, `Delete with all ${noun}s`, noun);
+}
+
+/**
+ * Asks again if an action may delete messages that its dialog has not counted.
+ * @param {string} verb
+ * @param {string} address
+ * @param {Seen} said
+ * @param {Seen} now
+ */
+export function questionIfNew(verb, address, said, now) {
+  const isMore = now.messages > said.messages;
+  if (!isMore && (now.mark === said.mark || now.messages === 0)) return undefined;
+  const cause = isMore ? hasMore("message", said.messages, now.messages)
+    : `new messages have arrived in ${address}. This would now delete ${count(now.messages, "message")}`;
+  return new Question(`Nothing was deleted, because ${cause}.`, `${verb} whatever is there`, anyMessages);
 }
 
 /**
@@ -52,8 +69,8 @@ export async function questionIfTargetChanged(verb, { target, messages, warning 
   return now && now !== warning ? new Question(now, `${verb} whatever the loss`, `target ${target}`) : undefined;
 }
 
-/** @type {(said: number, takesAll: boolean) => import("../lib/api.js").Query} */
-export const atMost = (said, takesAll) => ({ "max-removed": takesAll ? undefined : said });
+/** @type {(said: Seen, takesAll: boolean) => import("../lib/api.js").Query} */
+export const only = (said, takesAll) => (takesAll ? {} : { "max-removed": said.messages, mark: said.mark });
 
 /** @param {{depth: number, in_flight: number}} held by a queue or subscription */
 export const waiting = (held) => Math.max(0, held.depth - held.in_flight);
@@ -65,18 +82,21 @@ const readAgain = async (q) => (await request("GET", ["queues", q.name])).data;
  * A message that one subscription's consumer holds may still wait in another.
  * @param {API.Queue} q
  */
-const purgeable = (q) => (q.kind === "topic" ? q.depth : waiting(q));
+const purgeable = (q) => ({ messages: q.kind === "topic" ? q.depth : waiting(q), mark: q.mark });
+
+/** @type {(q: API.Queue) => Seen} */
+const stored = (q) => ({ messages: q.depth, mark: q.mark });
 
 /** @param {API.Queue} q */
 export function askPurge(q) {
-  const what = (q.kind === "topic" ? "up to " : "") + count(purgeable(q), "message");
+  const what = (q.kind === "topic" ? "up to " : "") + count(purgeable(q).messages, "message");
   ask({
     title: `Purge ${q.name}`, label: "Purge",
     loss: `This deletes ${what} ${howFinal(q)}. Messages that consumers hold are kept.`,
-    check: async () => questionIfMore("Purge", purgeable(q), purgeable(await readAgain(q))),
+    check: async () => questionIfNew("Purge", q.name, purgeable(q), purgeable(await readAgain(q))),
     command: () => command(`${q.kind} purge`, [q.name]),
     run: async (_, takesAll) => {
-      const query = { kind: q.kind, ...atMost(purgeable(q), takesAll) };
+      const query = { kind: q.kind, ...only(purgeable(q), takesAll) };
       /** @type {API.Done} */
       const done = await change("POST", ["queues", q.name, "purge"], { query });
       return `Purged ${count(done.removed, "message")}.`;
@@ -91,12 +111,12 @@ function askDelete(q) {
     title: `Delete ${q.name}`, label: "Delete",
     loss: `This deletes the ${q.kind} with ${count(q.depth, "message")}${subscriptions} ${howFinal(q)}, and detaches ` +
       `${count(q.consumers, "consumer")}.`,
-    check: () => readAgain(q).then((now) => [questionIfMore("Delete", q.depth, now.depth),
-      questionIfMore("Delete", q.subscriptions, now.subscriptions, "subscription"),
-      questionIfMore("Delete", q.consumers, now.consumers, "consumer")]),
+    check: () => readAgain(q).then((now) => [questionIfNew("Delete", q.name, stored(q), stored(now)),
+      questionIfMore("subscription", q.subscriptions, now.subscriptions),
+      questionIfMore("consumer", q.consumers, now.consumers)]),
     command: () => command(`${q.kind} rm`, [q.name]),
     run: async (_, takesAll) => {
-      await change("DELETE", ["queues", q.name], { query: { kind: q.kind, ...atMost(q.depth, takesAll) } });
+      await change("DELETE", ["queues", q.name], { query: { kind: q.kind, ...only(stored(q), takesAll) } });
       go(href(["queues"]));
       return `The ${q.kind} ${q.name} was deleted.`;
     },

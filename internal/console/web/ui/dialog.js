@@ -23,7 +23,7 @@ import { toast, toastAlso } from "./toast.js";
  * @property {(values: Values, accepted: string[]) => Promise<Doubt | Doubt[]>} [check] looks at the broker just before
  *   each run, and has a question for each way in which the action would do more than the dialog has said
  * @property {(values: Values, takesAll: boolean) => Promise<string | void>} run returns the sentence that reports
- *   success. Unless takesAll, it makes the node refuse with 412 to delete more messages than the dialog has said.
+ *   success. Unless takesAll, it makes the node refuse with 412 to delete messages that the dialog has not counted.
  * @property {boolean} [stops] says that closing the dialog stops a run. Other dialogs stay open until it ends.
  */
 
@@ -58,8 +58,11 @@ function submitOf({ check, run, stops }, cancel, close) {
   let inDoubt = false;
   return async (values, accepted) => {
     const isRepeat = inDoubt;
-    const nextQuestion = async () =>
-      [await check?.(values, accepted)].flat().find((question) => question && !accepted.includes(question.subject));
+    const nextQuestion = async () => {
+      const found = [await check?.(values, accepted)].flat().find((x) => x && !accepted.includes(x.subject));
+      if (isRepeat && found?.subject === anyMessages) found.text += `\n${afterDoubt}.`;
+      return found;
+    };
     cancel.disabled = true;
     try {
       await checkMajority();

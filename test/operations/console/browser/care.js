@@ -66,7 +66,7 @@ function acceptanceTests(page) {
     // The message arrives after the dialog has counted again.
     await page.route(/apply\?/, (route) => send("twin.to").then(() => route.continue()), { times: 1 });
     await answer(page, "Apply and drop whatever is there");
-    assert.match(await nextQuestion(page), /list above is out of date.*twin.to, with 2 messages/s);
+    assert.match(await nextQuestion(page), /New messages have arrived.*twin.to, with 2 messages/s);
     assert.deepEqual([await depth("twin.q"), await depth("twin.to")], [5, 2]);
     await answer(page, "Apply and delete whatever is there");
     assert.deepEqual([await nextQuestion(page), await depth("twin.to")], ["", undefined]);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { answer, depth, loseAnswer, nextQuestion } from "./care.js";
-import { api, confirm, longOnly, open, press, shell } from "./harness.js";
+import { api, confirm, fill, longOnly, open, press, shell, shoot } from "./harness.js";
 import { call, client, withQueues } from "./twins.js";
 
 /** @import { Page } from "playwright-core" */
@@ -66,16 +66,60 @@ export function reportTests(page) {
     await confirm(page, { command: "queue purge", reports: "An earlier attempt got no answer" });
   });
 
-  it("refuses a schedule's run that would go to another address", longOnly, async () => {
-    await withQueues()();
-    await call("PUT", "schedules/twin", yearly);
-    await open(page, "schedules");
-    await press(page, "Run now", "twin");
-    await call("PUT", "schedules/twin", { ...yearly, to: "twin.to" });
-    await answer(page, "Run");
-    assert.match(await nextQuestion(page), /sends to twin.to now/);
-    assert.equal(await depth("twin.to"), 0);
+  it("spares the messages that came after a purge whose answer was lost", longOnly, async () => {
+    await withQueues("fill")();
+    await open(page, "queues/twin.q");
+    await press(page, "Purge");
+    await loseAnswer(page, /max-removed/);
+    await answer(page, "Purge");
+    assert.match(await nextQuestion(page), /does not answer/);
+    await call("POST", "queues/twin.q/messages", { text: { body: "new" } });
+    await answer(page, "Purge");
+    assert.match(await nextQuestion(page), /new messages have arrived.*An earlier attempt got no answer/s);
+    await shoot(page, "spares-new");
+    assert.equal(await depth("twin.q"), 1);
   });
+
+  for (const [view, verb] of [["queues/twin.t", "Purge"], ["queues/twin.t", "Delete"],
+    ["queues/twin.t/subscriptions", "Purge"], ["queues/twin.t/subscriptions", "Delete"], ["definitions", "Apply"]]) {
+    it(`asks again before ${verb} on ${view} destroys another message of the same number`, longOnly, async () => {
+      const send = () => call("POST", "queues/twin.t/messages", { text: { body: "m" } });
+      await withQueues()();
+      await call("PUT", "queues/twin.t?kind=topic");
+      await call("POST", "queues/twin.t/subscriptions", { name: "first", user: "shop" });
+      await send();
+      await open(page, view);
+      if (verb === "Apply") {
+        const text = (await api("definitions")).text.replace(/^subscriptions:\n( .*\n)+/m, "");
+        await fill(page, { text, prune: true });
+        await press(page, "Compare");
+      }
+      await press(page, verb, view.endsWith("subscriptions") ? "first" : "");
+      // The message is replaced after the dialog has looked again.
+      await page.route(/mark=|definitions\/apply/,
+        (route) => call("POST", "queues/twin.t/purge").then(send).then(() => route.continue()), { times: 1 });
+      await answer(page, verb);
+      assert.match(await nextQuestion(page), /new messages have arrived/i);
+      assert.equal(await depth("twin.t"), 1);
+      await page.click("dialog button:has-text('whatever is there')");
+      assert.deepEqual([await nextQuestion(page), await depth("twin.t") ?? 0], ["", 0]);
+    });
+  }
+
+  for (const edit of [{ to: "twin.to" }, { body: "other" }]) {
+    it(`refuses the run of a schedule with a changed ${Object.keys(edit)}`, longOnly, async () => {
+      await withQueues()();
+      await call("PUT", "schedules/twin", yearly);
+      await open(page, "schedules");
+      await press(page, "Run now", "twin");
+      // The change comes after the dialog has looked again.
+      await page.route(/twin\/run/,
+        (route) => call("PUT", "schedules/twin", { ...yearly, ...edit }).then(() => route.continue()), { times: 1 });
+      await answer(page, "Run");
+      assert.match(await nextQuestion(page), /someone has changed the schedule/i);
+      assert.deepEqual([await depth("twin.q"), await depth("twin.to")], [0, 0]);
+    });
+  }
 
   it("announces no times for a schedule that was paused during its edit", longOnly, async () => {
     await withQueues()();
