@@ -83,26 +83,27 @@ export function reportTests(page) {
   for (const [view, verb] of [["queues/twin.t", "Purge"], ["queues/twin.t", "Delete"],
     ["queues/twin.t/subscriptions", "Purge"], ["queues/twin.t/subscriptions", "Delete"], ["definitions", "Apply"]]) {
     it(`asks again before ${verb} on ${view} destroys another message of the same number`, longOnly, async () => {
-      const send = () => call("POST", "queues/twin.t/messages", { text: { body: "m" } });
+      const address = verb === "Apply" ? "twin.to" : "twin.t";
+      const send = () => call("POST", `queues/${address}/messages`, { text: { body: "m" } });
       await withQueues()();
       await call("PUT", "queues/twin.t?kind=topic");
       await call("POST", "queues/twin.t/subscriptions", { name: "first", user: "shop" });
       await send();
       await open(page, view);
       if (verb === "Apply") {
-        const text = (await api("definitions")).text.replace(/^subscriptions:\n( .*\n)+/m, "");
+        const text = (await api("definitions")).text.replace(/^ *- twin\.to\n/m, "");
         await fill(page, { text, prune: true });
         await press(page, "Compare");
       }
       await press(page, verb, view.endsWith("subscriptions") ? "first" : "");
       // The message is replaced after the dialog has looked again.
       await page.route(/mark=|definitions\/apply/,
-        (route) => call("POST", "queues/twin.t/purge").then(send).then(() => route.continue()), { times: 1 });
+        (route) => call("POST", `queues/${address}/purge`).then(send).then(() => route.continue()), { times: 1 });
       await answer(page, verb);
       assert.match(await nextQuestion(page), /new messages have arrived/i);
-      assert.equal(await depth("twin.t"), 1);
+      assert.equal(await depth(address), 1);
       await page.click("dialog button:has-text('whatever is there')");
-      assert.deepEqual([await nextQuestion(page), await depth("twin.t") ?? 0], ["", 0]);
+      assert.deepEqual([await nextQuestion(page), await depth(address) ?? 0], ["", 0]);
     });
   }
 
