@@ -47,7 +47,8 @@ Each due time gives one message. After downtime, one message stands for all the 
 		onCluster("resume NAME", "Resume a paused schedule", resume),
 		run,
 		destructive(onCluster("rewind NAME", `Make the times due again that a wrong clock has made a schedule send early
-They have the same IDs as before, so an inbox skips those that it has handled. Another worker runs them again.`,
+A time that had a message of its own has the same ID again. An inbox skips it, and so does its address while it
+remembers that ID. The job runs again for all other times.`,
 			rewindSchedule)),
 		destructive(onCluster("rm NAME", "Remove a schedule; the messages that it has sent stay", removeSchedule)))
 }
@@ -134,14 +135,6 @@ func runSchedule(c *call) error {
 	return c.printResult(answer, "schedule %s has sent the message %s", answer.Name, answer.ID)
 }
 
-func rewindSchedule(c *call) error {
-	name := c.args[0]
-	if err := c.confirm("Let schedule %s send the times again that it has sent early?", name); err != nil {
-		return err
-	}
-	return change(c, adminapi.RewindSchedule(name), "schedule "+name, "rewound")
-}
-
 // warnOfSchedulesAhead names the schedules that wait after the cluster's time was set back.
 func warnOfSchedulesAhead(c *call) {
 	f := adminapi.FieldsOf[adminapi.Schedule]()
@@ -153,15 +146,25 @@ func warnOfSchedulesAhead(c *call) {
 	}
 }
 
+func rewindSchedule(c *call) error {
+	const question = "Let schedule %s send the times again that it has sent early?"
+	return confirmScheduleChange(c, question, adminapi.RewindSchedule(c.args[0]), "rewound")
+}
+
 func removeSchedule(c *call) error {
+	return confirmScheduleChange(c, "Remove schedule %s?", adminapi.DeleteSchedule(c.args[0]), "removed")
+}
+
+// confirmScheduleChange makes a request after a question, whose format takes the schedule's name.
+func confirmScheduleChange(c *call, question string, r adminapi.Request[adminapi.Done], done string) error {
 	name := c.args[0]
-	if c.is("dry-run") { // a real removal must also work for an owner who may no longer see the schedule
+	if c.is("dry-run") { // a real change must also work for an owner who may no longer see the schedule
 		if err := tell(c, adminapi.GetSchedule(name)); err != nil {
 			return err
 		}
 	}
-	if err := c.confirm("Remove schedule %s?", name); err != nil {
+	if err := c.confirm(question, name); err != nil {
 		return err
 	}
-	return change(c, adminapi.DeleteSchedule(name), "schedule "+name, "removed")
+	return change(c, r, "schedule "+name, done)
 }

@@ -218,13 +218,13 @@ func TestTimeThatIsSetBackRepeatsNoDueTime(t *testing.T) {
 		c.at(hours * time.Hour)
 		early := fmt.Sprintf("%02d:00 x%d", hours%24, hours)
 		c.setTime(time.Minute)
-		c.wantAhead(hours > 3)
+		c.wantAhead(true)
 		c.must(&command.ScheduleChange{Name: "s", Action: command.SchedulePause})
 		c.setTime(0)
 		c.must(&command.ScheduleChange{Name: "s", Action: command.ScheduleResume})
 		c.put("0 */1 * * *", "q", "")
 		c.at(time.Hour - time.Minute)
-		c.wantAhead(hours > 3)
+		c.wantAhead(true)
 		c.at(hours * time.Hour)
 		c.want(early)
 		c.wantAhead(false)
@@ -246,8 +246,24 @@ func TestTimeThatIsSetBackSkipsNoDueTime(t *testing.T) {
 	c.setTime(2 * time.Hour)
 	c.must(&command.QueueCreate{Name: "q"})
 	c.at(3 * time.Hour)
-	c.want("10:00 x9")
-	c.wantAhead(true)
+	c.at(4 * time.Hour)
+	c.want("03:00 x2", "04:00 x1")
+	c.wantAhead(false)
+}
+
+func TestUnsentTimeSurvivesAPauseUnderAWrongClock(t *testing.T) {
+	c := newCluster(t)
+	c.put("0 * * * *", "q", "")
+	c.must(&command.QueueDelete{Name: "q"})
+	c.at(time.Hour)
+	c.must(&command.ScheduleChange{Name: "s", Action: command.SchedulePause})
+	c.at(5 * time.Hour)
+	c.must(&command.ScheduleChange{Name: "s", Action: command.ScheduleResume})
+	c.at(100 * time.Hour)
+	c.setTime(6 * time.Hour)
+	c.must(&command.QueueCreate{Name: "q"})
+	c.at(7 * time.Hour)
+	c.want("07:00 x3")
 }
 
 func TestRewindMakesTheEarlyTimesDueAgain(t *testing.T) {
@@ -259,7 +275,6 @@ func TestRewindMakesTheEarlyTimesDueAgain(t *testing.T) {
 	c.must(rewind)
 	c.wantAhead(false)
 	c.at(time.Hour)
-	c.setTime(time.Hour - time.Minute)
 	c.Now = midnight.Add(2 * time.Hour).UnixMilli()
 	c.must(rewind) // a repeat, just before the leader sees a due time
 	c.want("16:00 x400", "01:00 x1", "02:00 x1")

@@ -25,8 +25,7 @@ func DescribeSchedule(s *state.ScheduleInfo, now int64) Concern {
 	if s.IsAhead() {
 		c.Text = fmt.Sprintf("schedule %s sends nothing until after %s: %s",
 			s.Name, time.UnixMilli(s.Through).UTC().Format(time.RFC3339), s.Cause())
-		c.Cures[0] = Cure{Text: "if the job may run again for those times, rewind the schedule",
-			Command: "oncemq schedule rewind " + s.Name}
+		c.Cures[0] = Cure{"if the job may run again for those times, rewind it", "oncemq schedule rewind " + s.Name}
 		c.Cures[1].Text = "or wait; a pause ends the alert meanwhile"
 	}
 	if s.FailingSince != 0 {

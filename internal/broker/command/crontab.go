@@ -67,8 +67,8 @@ func ReadScheduleProgress(v *varint.Reader) ScheduleProgress {
 	return ScheduleProgress{Through: v.Int(), Next: v.Int(), Unsent: v.Uint(), Due: v.Int()}
 }
 
-// SchedulePut creates or replaces a schedule. EffectQueue answers it, with Existed if it replaced one, and with the
-// cluster's time in Wall.
+// SchedulePut creates or replaces a schedule. EffectQueue answers it, with Existed if it replaced one, and in Wall with
+// the time after which its next due times lie.
 type SchedulePut struct {
 	Request  uint64
 	Schedule Schedule

@@ -20,6 +20,9 @@ func (ct *crontab) advance(j *cronJob, to command.ScheduleProgress, sent bool, f
 		if sent || (failure != "" && mutant.On(mutant.RefusedRunSkipped)) {
 			j.Unsent = 0
 		}
+		if j.Unsent == 0 {
+			j.restart = j.ScheduleProgress
+		}
 		switch {
 		case failure != "":
 			if j.Failure == "" {

@@ -5,18 +5,15 @@ import "cmp"
 // If most clocks are ahead, a schedule sends its due times early. Once the cluster's time has been set back, it waits
 // for those times to pass, so that none gets a second message. Only an operator can end that wait.
 
-// maxQuietWait is the longest such wait, in ms, for which a schedule does not count as blocked.
-const maxQuietWait = 3 * 60 * 60 * 1000
-
 // aheadFailure is stored, so it can change only with a feature level.
 const aheadFailure = "a wrong clock has made it send its next times early, so it waits until they have passed"
 
 // IsAhead reports whether the schedule's Cause is that it has sent the due times up to Through early.
 func (s *ScheduleInfo) IsAhead() bool { return s.Cause() == aheadFailure }
 
-// clearFailure ends a schedule's failure, unless it is far ahead of the clock.
+// clearFailure ends a schedule's failure, unless it is ahead of the clock.
 func (j *cronJob) clearFailure(now int64) {
-	if j.Through-now <= maxQuietWait {
+	if j.Through <= now {
 		j.Failure, j.FailingSince = "", 0
 		return
 	}
@@ -28,28 +25,34 @@ func (j *cronJob) clearFailure(now int64) {
 func (ct *crontab) followClock() {
 	now := ct.cluster.wall.now
 	for j := range ct.order.From(0) {
-		if j.Through > now || j.FailingSince > now {
-			ct.moveBack(j, min(j.Through, max(now, j.Due)))
+		if j.Through <= now && j.FailingSince <= now {
+			continue
 		}
+		ct.update(j, func() {
+			if j.Unsent > 0 && j.Due > now { // some of the unsent times are no longer due
+				j.ScheduleProgress = j.restart
+			}
+			ct.moveBack(j, max(now, j.Due))
+		})
 	}
 }
 
 // rewind ends a schedule's wait. It does nothing to one that is not ahead.
 func (ct *crontab) rewind(j *cronJob) {
 	if now := ct.cluster.wall.now; j.Through > now {
-		ct.moveBack(j, now)
+		ct.update(j, func() { ct.moveBack(j, now) })
 	}
 }
 
-// moveBack makes the times after through due, whether or not they have had their messages.
+// moveBack makes all times after through due, whether or not they have had their messages.
 func (ct *crontab) moveBack(j *cronJob, through int64) {
 	now := ct.cluster.wall.now
-	ct.update(j, func() {
-		j.Through, j.Next = through, through
-		j.FailingSince = min(j.FailingSince, now)
-		ct.hurry(j)
-		if j.Failure == "" || j.Failure == aheadFailure {
-			j.clearFailure(now)
-		}
-	})
+	j.Through = min(j.Through, through)
+	j.Next = j.Through
+	j.restart.Through = min(j.restart.Through, j.Through)
+	j.FailingSince = min(j.FailingSince, now)
+	ct.hurry(j)
+	if j.Failure == "" || j.Failure == aheadFailure {
+		j.clearFailure(now)
+	}
 }

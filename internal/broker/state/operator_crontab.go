@@ -70,7 +70,7 @@ func (op *operator) checkScheduleOwner(j *cronJob, by string) *command.Refusal {
 func (op *operator) changeSchedulePut(c *command.SchedulePut, _ *plan) command.Effect {
 	existed := op.crontab.byName[c.Schedule.Name] != nil
 	op.crontab.put(c.Schedule)
-	return command.Effect{Existed: existed, Wall: op.cluster.wall.now}
+	return command.Effect{Existed: existed, Wall: max(op.cluster.wall.now, op.crontab.byName[c.Schedule.Name].Through)}
 }
 
 func (op *operator) checkScheduleChange(c *command.ScheduleChange, p *plan) *command.Refusal {

@@ -59,12 +59,15 @@ func TestScheduleThatHasRunEarlyWaitsUntilItIsRewound(t *testing.T) {
 	node := c.Nodes[0]
 	run(t, c, "queue create reports")
 	run(t, c, "schedule add nightly --to reports --cron @daily")
-	run(t, c, "cluster set-time --to "+time.Now().UTC().AddDate(1, 0, 0).Format(time.RFC3339))
+	ahead := time.Now().UTC().AddDate(1, 0, 0)
+	run(t, c, "cluster set-time --to "+ahead.Format(time.RFC3339))
 	node.AwaitDepth("reports", 1)
 	wantText(t, try(t, node, "cluster set-time"), "schedule nightly has run early")
 	wantText(t, try(t, node, "status"), "schedule nightly sends nothing until after")
 	_, metrics := fetch(t, c, "/metrics")
 	wantText(t, string(metrics), `oncemq_schedule_blocked{schedule="nightly"} 1`)
+	wantText(t, run(t, c, "schedule set nightly --body new"), ahead.AddDate(0, 0, 1).Format(time.DateOnly))
+	wantText(t, try(t, node, "schedule rewind daily --dry-run"), "there is no schedule")
 	run(t, c, "schedule rewind nightly")
 	wantText(t, run(t, c, "schedule ls"), "active")
 }
