@@ -71,7 +71,7 @@ func TestRemovalSparesAnotherMessageOfTheSameNumber(t *testing.T) {
 			"by another priority": {purge, &command.Publish{Address: name, Message: urgent}},
 		}
 		if name == "q" {
-			changes["created again"] = []command.Command{&command.QueueDelete{Name: name}, &command.QueueCreate{Name: name}, send}
+			changes["created again"] = []command.Command{&command.QueueDelete{Name: "q"}, &command.QueueCreate{Name: "q"}, send}
 		}
 		for how, change := range changes {
 			t.Run(request+" "+how, func(t *testing.T) {

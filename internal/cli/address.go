@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"net/http"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
@@ -67,6 +68,7 @@ func (c *call) purgeAddress(kind, name string) error {
 			from += " and its " + input.Counted(q.Subscriptions, "subscription")
 		} else {
 			said.Messages = waiting
+			from += alsoReturned(q.InFlight)
 		}
 	}
 	if q == nil || q.Depth > 0 {
@@ -76,6 +78,14 @@ func (c *call) purgeAddress(kind, name string) error {
 	}
 	c.warnIfKept(q)
 	return c.removeMessages(adminapi.PurgeQueue(name).With(adminapi.OfKind(kind)), "purged", said)
+}
+
+// alsoReturned ends the question of a purge, which keeps a message only if a consumer still holds it then.
+func alsoReturned(held uint64) string {
+	if held == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", and any of the %d in flight that a consumer returns first", held)
 }
 
 func (c *call) printDryRun(name, done string, messages uint64) error {
@@ -90,6 +100,8 @@ func seenIn(q *adminapi.Queue) *adminapi.Seen {
 	return &adminapi.Seen{Messages: q.Depth, Mark: q.Mark}
 }
 
+const askAgain = "Since the count, messages have arrived or come back in %s. Go on, and remove whatever is there?"
+
 // doRemoval makes a request that removes messages of the first argument. If there are others than the user was told, it
 // asks again. said is nil if the user has agreed to an unknown number.
 func (c *call) doRemoval(r adminapi.Request[adminapi.Done], said *adminapi.Seen) (adminapi.Done, error) {
@@ -98,15 +110,11 @@ func (c *call) doRemoval(r adminapi.Request[adminapi.Done], said *adminapi.Seen)
 		if adminapi.StatusOf(err) != http.StatusPreconditionFailed {
 			return done, err
 		}
-		if err := c.confirmNewMessages(c.args[0]); err != nil {
+		if err := c.confirmLoss(true, askAgain, c.args[0]); err != nil {
 			return done, err
 		}
 	}
 	return ask(c, r)
-}
-
-func (c *call) confirmNewMessages(place string) error {
-	return c.confirmLoss(true, "More messages have arrived for %s. Remove whatever is there?", place)
 }
 
 func (c *call) removeMessages(r adminapi.Request[adminapi.Done], done string, said *adminapi.Seen) error {
@@ -114,5 +122,9 @@ func (c *call) removeMessages(r adminapi.Request[adminapi.Done], done string, sa
 	if err != nil {
 		return err
 	}
-	return c.printResult(answer, "%s was %s: %s", answer.Name, done, input.Counted(answer.Removed, "message"))
+	removed := input.Counted(answer.Removed, "message")
+	if c.Parent().Name() == adminapi.KindTopic && c.Name() == "purge" {
+		removed += ", counted once for each subscription"
+	}
+	return c.printResult(answer, "%s was %s: %s", answer.Name, done, removed)
 }

@@ -153,8 +153,8 @@ func applyChange(c *call, x *definitions.Change) error {
 	if !deletes || adminapi.StatusOf(err) != http.StatusPreconditionFailed || !c.is("force") {
 		return err
 	}
-	if err := c.confirmNewMessages(x.Kind + " " + x.Name); err != nil {
-		return err
+	if c.confirmLoss(true, askAgain, x.Kind+" "+x.Name) != nil { // its error would deny the earlier changes
+		return fmt.Errorf("%w; --yes takes whatever is there", err)
 	}
 	x.AnyMessages = true
 	return x.Apply(c.Context(), c.api)

@@ -10,25 +10,32 @@ import (
 	"testing"
 )
 
+// through returns an operator whose requests pass handle, which must call serve.
+func (o operator) through(handle func(r *http.Request, serve func())) operator {
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(o.admin, "http://")})
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handle(r, func() { node.ServeHTTP(w, r) })
+	}))
+	o.Cleanup(front.Close)
+	return operator{o.T, front.Listener.Addr().String()}
+}
+
 func TestRemovalsSpareALateMessage(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, filepath.Join(t.TempDir(), "n1"))
 	o := operator{t, n.admin}
-	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(n.admin, "http://")})
-	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	delayed := o.through(func(r *http.Request, serve func()) {
 		if r.Method == http.MethodDelete || strings.HasSuffix(r.URL.Path, "/purge") {
 			o.all("msg send late.q m", "msg send late.t m")
 		}
-		node.ServeHTTP(w, r)
-	}))
-	defer front.Close()
-	delayed := operator{t, front.Listener.Addr().String()}
+		serve()
+	})
 	o.all("queue create late.q", "topic create late.t", "sub create late.t all")
 	for _, line := range []string{
 		"queue rm late.q", "queue purge late.q", "topic rm late.t", "topic purge late.t", "sub rm late.t all",
 		"sub purge late.t all",
 	} {
-		wantText(t, line, delayed.run(exitFailed, line), "More messages have arrived", "--yes")
+		wantText(t, line, delayed.run(exitFailed, line), "messages have arrived", "--yes")
 		wantText(t, line, o.run(exitOK, "queue purge late.q --yes")+o.run(exitOK, "topic purge late.t --yes"),
 			"late.q was purged: 1 ", "late.t was purged: 1 ")
 	}
@@ -38,7 +45,7 @@ func TestRemovalsSpareALateMessage(t *testing.T) {
 	wantText(t, "a prune", delayed.apply(exitFailed, "topics: [late.t]", "--prune"), "has risen to 1")
 	o.all("queue purge late.q --yes")
 	wantText(t, "a forced prune", delayed.apply(exitFailed, "topics: [late.t]", "--prune --force"),
-		"More messages have arrived for queue late.q")
+		"has risen to 1", "--yes takes")
 	wantText(t, "with --yes", delayed.run(exitOK, "queue rm late.q --yes"), "deleted: 2 messages")
 }
 

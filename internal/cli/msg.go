@@ -76,8 +76,8 @@ func removeSelected(c *call) error {
 		return fmt.Errorf("%w: select messages with --position, --selector or --limit; oncemq queue purge removes all",
 			config.ErrUsage)
 	}
-	if err := c.confirmRemoval(c.args[0]); err != nil {
-		return err
+	if c.guardsLoss() {
+		return c.removeAfterQuestion(c.args[0])
 	}
 	return c.move(c.args[0], nil)
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -122,28 +123,50 @@ func (c *call) move(queue string, to func(*adminapi.Message) destination) error 
 	return x.report(seen.Load(), err)
 }
 
-// confirmRemoval asks before "msg rm". Counting the messages that match takes a scan of its own.
-func (c *call) confirmRemoval(queue string) error {
-	if !c.guardsLoss() {
-		return nil
-	}
+// removeAfterQuestion is "msg rm" without --yes. It removes only the very messages that its question has counted.
+func (c *call) removeAfterQuestion(queue string) error {
 	q, err := c.address(adminapi.KindQueue, queue)
 	if err != nil {
 		return err
 	}
-	var matching atomic.Uint64
-	end := progress(c.Command, "messages match", 0, matching.Load)
+	var (
+		seen, done  atomic.Uint64
+		positions   []uint64
+		incarnation uint64
+	)
+	end := progress(c.Command, "messages match", 0, seen.Load)
 	err = c.scan(adminapi.Browse{Queue: queue, NoBodies: true}, func(m *adminapi.Message) (taken bool, _ error) {
-		if !m.Held && matching.Add(1) >= q.Depth { // senders must not keep the scan going
+		if seen.Load() == q.Depth { // senders must not keep the scan going
 			return false, errEnough
 		}
+		seen.Add(1)
+		if !m.Held {
+			positions = append(positions, m.Position)
+		}
 		return !m.Held, nil
-	}, nil)
+	}, func(slice adminapi.Slice) error {
+		incarnation = slice.Incarnation
+		return nil
+	})
 	end()
-	if err != nil || matching.Load() == 0 {
+	if err == nil && len(positions) > 0 {
+		err = c.confirmLoss(true, "Remove %s from queue %s?", input.Counted(len(positions), "message"), queue)
+	}
+	if err != nil {
 		return err
 	}
-	return c.confirmLoss(true, "Remove %s from queue %s?", input.Counted(matching.Load(), "message"), queue)
+	c.warnIfKept(&q)
+	x := newMover(c, queue)
+	end = progress(c.Command, "messages", uint64(len(positions)), done.Load)
+	for batch := range slices.Chunk(positions, command.MaxMoved) {
+		x.batch[destination{}] = batch
+		if err = x.flush(incarnation); err != nil {
+			break
+		}
+		done.Add(uint64(len(batch)))
+	}
+	end()
+	return x.report(seen.Load(), err)
 }
 
 func (x *mover) flush(incarnation uint64) error {

@@ -68,8 +68,8 @@ func deleteSub(c *call, x adminapi.Subscription) error {
 func purgeSub(c *call, x adminapi.Subscription) error {
 	waiting := x.Depth - min(x.Depth, x.InFlight)
 	if waiting > 0 {
-		if err := c.confirmLoss(true, "Remove %s from subscription %q of topic %s?",
-			input.Counted(waiting, "message"), x.Name, x.Topic); err != nil {
+		if err := c.confirmLoss(true, "Remove %s from subscription %q of topic %s%s?",
+			input.Counted(waiting, "message"), x.Name, x.Topic, alsoReturned(x.InFlight)); err != nil {
 			return err
 		}
 	}

@@ -155,6 +155,22 @@ func TestUserRemovalListsWhatStaysAndAsks(t *testing.T) {
 	o.run(exitFailed, "user info root")
 }
 
+func TestRemovalBySelectorSparesAMessageThatArrivesAfterItsCount(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	o.all("queue create q", "msg send q other -p n=2")
+	busy := o.through(func(r *http.Request, serve func()) {
+		serve()
+		if r.URL.Query().Has("selector") {
+			o.all("msg send q late -p n=1")
+		}
+	})
+	wantText(t, "a script", busy.run(exitOK, "msg rm q --selector n=1"), "0 messages were removed")
+	_, screen := busy.onTerminal("msg rm q --selector n=1", "[y/N] ", "y\n")
+	wantText(t, "a terminal", screen, "Remove 1 message from", "1 messages were removed")
+	wantText(t, "the rest", o.run(exitOK, "queue purge q --dry-run"), "2 messages")
+}
+
 func TestPoliciesHaveUnitsOnlyOnATerminal(t *testing.T) {
 	t.Setenv("TERM", "xterm")
 	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
