@@ -43,8 +43,9 @@ export async function sendOnce(message, send, elsewhere) {
       throw error;
     }
     throw new ApiError(error.status, `${error.status ? error.message : "this node does not answer"}. The message ` +
-      "may have been sent. To finish it, confirm again here, or run the command above, which works with any node. " +
-      `${elsewhere?.(attempt.key) ?? ""}It is stored once while its address remembers the duplicate ID`);
+      "may have been sent. To finish it, confirm again here, which checks whether that is safe. " +
+      `${elsewhere?.(attempt.key) ?? ""}The command above works with any node, but sends a second message unless the ` +
+      "address remembers the duplicate ID");
   });
   forget();
   return result;

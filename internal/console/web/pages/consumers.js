@@ -12,7 +12,7 @@ import { list } from "../ui/list.js";
 import { badge, button, mono, muted, name } from "../ui/parts.js";
 import { figure } from "../ui/table.js";
 import { toast } from "../ui/toast.js";
-import { only, questionIfNew, waiting } from "./queue-actions.js";
+import { heldNote, only, questionIfNew, waiting } from "./queue-actions.js";
 
 /** @param {{selector_text: string}} reader */
 const selectorOf = (reader) => (reader.selector_text ? mono(reader.selector_text) : figure(0));
@@ -50,7 +50,7 @@ function askChange(s, verb) {
     Resume: { word: "resume", method: "DELETE", path: ["pause"], loss: "" },
     Purge: {
       word: "purge", method: "POST", path: ["purge"],
-      loss: `This subscription will never get its ${count(waiting(s), "waiting message")}.`,
+      loss: `This subscription will never get its ${count(waiting(s), "waiting message")}. ${heldNote(s)}`,
     },
     Delete: {
       word: "rm", method: "DELETE", path: [],

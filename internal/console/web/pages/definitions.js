@@ -47,7 +47,7 @@ async function remainder(want, plan) {
   /** @type {API.Plan} */
   const now = await change("POST", ["definitions", "diff"], { body: want });
   /** @param {API.PlannedChange} c */
-  const keyOf = (c) => JSON.stringify({ ...c, in_use: Boolean(c.in_use), mark: undefined });
+  const keyOf = (c) => JSON.stringify({ ...c, in_use: undefined, mark: undefined });
   const shown = new Set(plan.changes.map(keyOf));
   return now.changes.every((c) => shown.has(keyOf(c))) ? now : plan;
 }
@@ -88,8 +88,8 @@ function askApply(want, plan, result) {
     command: () => command("def apply", [file], { prune: want.prune, force }),
     run: async (_, takesAll) => {
       while (rest.changes.length > 0) {
-        const limit = takesAll ? {} : { marks: [...marks] };
-        rest = await change("POST", ["definitions", "apply"], { body: { ...want, ...limit, force, plan: rest.id } });
+        const limit = takesAll ? { force: true } : { force, marks: [...marks] };
+        rest = await change("POST", ["definitions", "apply"], { body: { ...want, ...limit, plan: rest.id } });
       }
       sessionStorage.removeItem(draftKey());
       patch(result, empty("The text was applied", undefined, "ok"));

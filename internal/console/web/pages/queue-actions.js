@@ -75,6 +75,10 @@ export const only = (said, takesAll) => (takesAll ? {} : { "max-removed": said.m
 /** @param {{depth: number, in_flight: number}} held by a queue or subscription */
 export const waiting = (held) => Math.max(0, held.depth - held.in_flight);
 
+/** @param {{in_flight: number}} held by a queue or subscription */
+export const heldNote = ({ in_flight }) => (in_flight === 0 ? ""
+  : `Consumers hold ${count(in_flight, "message")}. Only what they still hold when you confirm is kept.`);
+
 /** @type {(q: API.Queue) => Promise<API.Queue>} */
 const readAgain = async (q) => (await request("GET", ["queues", q.name])).data;
 
@@ -92,14 +96,14 @@ export function askPurge(q) {
   const what = (q.kind === "topic" ? "up to " : "") + count(purgeable(q).messages, "message");
   ask({
     title: `Purge ${q.name}`, label: "Purge",
-    loss: `This deletes ${what} ${howFinal(q)}. Messages that consumers hold are kept.`,
+    loss: `This deletes ${what} ${howFinal(q)}. ${heldNote(q)}`,
     check: async () => questionIfNew("Purge", q.name, purgeable(q), purgeable(await readAgain(q))),
     command: () => command(`${q.kind} purge`, [q.name]),
     run: async (_, takesAll) => {
       const query = { kind: q.kind, ...only(purgeable(q), takesAll) };
       /** @type {API.Done} */
       const done = await change("POST", ["queues", q.name, "purge"], { query });
-      return `Purged ${count(done.removed, "message")}.`;
+      return `Purged ${count(done.removed, "message")}${q.subscriptions > 1 ? ", counted for each subscription" : ""}.`;
     },
   });
 }

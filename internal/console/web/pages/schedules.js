@@ -105,11 +105,11 @@ async function askTakeOver(s) {
 
 /** @param {API.Schedule} s */
 async function askRun(s) {
-  const { data: { to, body }, tag } = await request("GET", ["schedules", s.name]);
-  const message = [s.name, to];
+  const { data: { to, body, properties }, tag } = await request("GET", ["schedules", s.name]);
+  const message = [s.name, to, body, properties];
   ask({
     title: `Run ${s.name} now`, label: "Run",
-    about: `This sends ${body.slice(0, 200)} to ${to} once more, with an ID of its own.`,
+    about: `This sends “${body.slice(0, 200)}” to ${to} once more, with an ID of its own.`,
     command: () => command("schedule run", [s.name], { key: unfinished(message)?.key }),
     check: async () => {
       const attempt = unfinished(message);
@@ -131,8 +131,8 @@ async function askRun(s) {
 function askRewind(s) {
   ask({
     title: `Rewind ${s.name}`, label: "Rewind",
-    loss: `The times before ${moment(s.next_run)} have had their messages, and become due again. They have the same ` +
-      "IDs, so an inbox skips those that it has handled. Another worker runs them again.",
+    loss: `The times before ${moment(s.next_run)} become due again. One that had a message of its own has the same ` +
+      `ID, so an inbox skips it, and so does ${s.to} while it remembers that ID. The job runs again for the others.`,
     command: () => command("schedule rewind", [s.name]),
     run: () => change("POST", ["schedules", s.name, "rewind"]).then(() => `The schedule ${s.name} was rewound.`),
   });

@@ -71,13 +71,15 @@ function submitOf({ check, run, stops }, cancel, close) {
       cancel.disabled = !stops;
       const report = await run(values, accepted.includes(anyMessages)).catch(async (error) => {
         inDoubt ||= isInDoubt(error);
-        if (isRepeat && !isInDoubt(error)) error.message += `. ${afterDoubt}`;
         return (error.status === 412 && await nextQuestion()) || Promise.reject(error);
       });
       if (report instanceof Question) return report;
       close();
       if (report) toast(report);
       if (isRepeat) toastAlso(`${afterDoubt}.`);
+    } catch (error) {
+      if (isRepeat && error instanceof Error && !isInDoubt(error)) error.message += `. ${afterDoubt}`;
+      throw error;
     } finally {
       cancel.disabled = false;
     }

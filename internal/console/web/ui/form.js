@@ -102,6 +102,7 @@ function valueOf(f, data) {
  */
 export function form({ fields = [], after, command, submit, label, danger, lacks, buttons, inline }) {
   const [line, problem] = [h("div", { class: "command" }), h("div", { class: "problem", role: "alert" })];
+  problem.tabIndex = -1;
   const send = h("button", { disabled: Boolean(lacks) });
   const element = h("form", { class: inline ? "inline" : "" }, fields.map(field), after, line, problem,
     h("div", { class: "buttons" }, lacks && h("small", {}, lacks), buttons, send));
@@ -117,6 +118,7 @@ export function form({ fields = [], after, command, submit, label, danger, lacks
     asked = question ? [...asked, question.subject] : [];
     send.textContent = question?.label ?? label;
     send.className = `button ${danger || question ? "danger solid" : "primary"}`;
+    if (question) problem.focus(); // or a second press of Enter would accept it unread
     patch(line, command && terminal(command(values())));
   };
   element.oninput = () => show();

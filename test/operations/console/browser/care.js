@@ -173,7 +173,7 @@ function unfinishedTests(page) {
     await press(page, "Run now", "twin");
     await loseAnswer(page, /run\?/);
     await answer(page, "Run");
-    assert.match(await nextQuestion(page), /confirm again here, or run the command above/);
+    assert.match(await nextQuestion(page), /confirm again here.*The command above/);
     const line = await page.innerText("dialog .terminal code");
     assert.match(line, /schedule run twin --key \S+/);
     await shell(line);

@@ -80,6 +80,30 @@ export function reportTests(page) {
     assert.equal(await depth("twin.q"), 1);
   });
 
+  it("takes no second press of Enter for the answer to a question", longOnly, async () => {
+    await withQueues("fill")();
+    await open(page, "queues/twin.q");
+    await press(page, "Purge");
+    await call("POST", "queues/twin.q/messages", { text: { body: "new" } });
+    await page.press("dialog button:text-is('Purge')", "Enter");
+    const question = await nextQuestion(page);
+    await page.keyboard.press("Enter");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.q")], [question, 5]);
+  });
+
+  it("offers to take a message from a queue that an apply had found empty", longOnly, async () => {
+    await withQueues()();
+    await open(page, "definitions");
+    await fill(page, { text: (await api("definitions")).text.replace(/^ *- twin\.to\n/m, ""), prune: true });
+    await press(page, "Compare");
+    await press(page, "Apply");
+    await call("POST", "queues/twin.to/messages", { text: { body: "new" } });
+    await answer(page, "Apply");
+    assert.match(await nextQuestion(page), /twin.to, with 1 message/);
+    await answer(page, "Apply and delete whatever is there");
+    assert.deepEqual([await nextQuestion(page), await depth("twin.to")], ["", undefined]);
+  });
+
   for (const [view, verb] of [["queues/twin.t", "Purge"], ["queues/twin.t", "Delete"],
     ["queues/twin.t/subscriptions", "Purge"], ["queues/twin.t/subscriptions", "Delete"], ["definitions", "Apply"]]) {
     it(`asks again before ${verb} on ${view} destroys another message of the same number`, longOnly, async () => {
