@@ -102,7 +102,9 @@ revoked. The cluster records who set the time, and every node logs it.`,
 			if err != nil {
 				return err
 			}
-			warnOfSchedulesAhead(c)
+			if done.To.Before(done.From) {
+				warnOfSchedulesAhead(c)
+			}
 			return c.printResult(done, "the cluster's time was %s and is now %s",
 				done.From.Format(time.RFC3339), done.To.Format(time.RFC3339))
 		}),

@@ -266,6 +266,34 @@ func TestUnsentTimeSurvivesAPauseUnderAWrongClock(t *testing.T) {
 	c.want("07:00 x3")
 }
 
+func TestChangeUnderAWrongClockKeepsNoFutureTime(t *testing.T) {
+	pause := &command.ScheduleChange{Name: "s", Action: command.SchedulePause}
+	retime := &command.SchedulePut{Schedule: command.Schedule{Name: "s", To: "q", Cron: "15 * * * *", Body: "{}"}}
+	for _, x := range []struct {
+		change command.Command
+		now    time.Duration
+		want   []string
+	}{
+		{pause, 30 * time.Minute, nil},
+		{retime, 30 * time.Minute, nil},
+		{pause, 70 * time.Minute, []string{"01:00 x1"}},
+		{retime, 80 * time.Minute, []string{"01:15 x2"}},
+	} {
+		c := newCluster(t)
+		c.put("0 * * * *", "q", "")
+		c.must(&command.QueueDelete{Name: "q"})
+		c.at(100 * time.Hour)
+		c.must(x.change)
+		c.Reload()
+		c.setTime(x.now)
+		c.must(&command.QueueCreate{Name: "q"})
+		c.must(&command.ScheduleChange{Name: "s", Action: command.ScheduleResume})
+		c.at(x.now + time.Minute)
+		c.want(x.want...)
+		c.wantAhead(false)
+	}
+}
+
 func TestRewindMakesTheEarlyTimesDueAgain(t *testing.T) {
 	c := newCluster(t)
 	c.put("0 * * * *", "q", "")

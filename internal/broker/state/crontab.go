@@ -46,9 +46,9 @@ type cronJob struct {
 	definition, status persistence
 	retryAt            int64 // the steady time at which a failed send is tried again, or 0
 	cost               uint64
-	// restart is the progress as of the last message, or of a later change to the times. The leader can count the due
-	// times since then again.
-	restart command.ScheduleProgress
+	// settled is the last progress without unsent times, and restarted is that or the one after a later change of the
+	// times. They serve to take back the times that a wrong clock has made due.
+	settled, restarted command.ScheduleProgress
 }
 
 // ScheduleInfo describes a schedule. Its times are wall-clock times in ms. Its Properties must not be modified.
@@ -247,7 +247,7 @@ func (j *cronJob) restartAt(now int64) {
 	}
 	j.Through = max(j.Through, now) // it is ahead if the time was set back
 	j.Next = j.Through
-	j.restart = j.ScheduleProgress
+	j.checkpoint()
 }
 
 // hurry has the leader try at once what has failed, or is unsent.
@@ -312,7 +312,7 @@ func (ct *crontab) flushSchedules() {
 
 func (j *cronJob) encodeStatus(dst []byte) []byte {
 	dst = command.AppendScheduleProgress(putUint(dst, j.Revision), j.ScheduleProgress)
-	dst = command.AppendScheduleProgress(dst, j.restart)
+	dst = command.AppendScheduleProgress(command.AppendScheduleProgress(dst, j.settled), j.restarted)
 	dst = putUint(putInt(putBools(dst, j.Paused), j.LastRun), j.Messages)
 	return putString(putInt(putInt(dst, j.retryAt), j.FailingSince), j.Failure)
 }
@@ -324,7 +324,8 @@ func (m *loader) scheduleStatus(k, v *varint.Reader) error {
 	}
 	j.Revision = v.Uint()
 	j.ScheduleProgress = command.ReadScheduleProgress(v)
-	j.restart = command.ReadScheduleProgress(v)
+	j.settled = command.ReadScheduleProgress(v)
+	j.restarted = command.ReadScheduleProgress(v)
 	j.Paused = v.Byte() == 1
 	j.LastRun = v.Int()
 	j.Messages = v.Uint()

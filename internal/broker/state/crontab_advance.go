@@ -21,7 +21,7 @@ func (ct *crontab) advance(j *cronJob, to command.ScheduleProgress, sent bool, f
 			j.Unsent = 0
 		}
 		if j.Unsent == 0 {
-			j.restart = j.ScheduleProgress
+			j.checkpoint()
 		}
 		switch {
 		case failure != "":

@@ -21,6 +21,32 @@ func (j *cronJob) clearFailure(now int64) {
 	j.Next = j.Through // so that the leader ends the failure then, and not only at the next due time
 }
 
+// checkpoint notes the progress for uncount.
+func (j *cronJob) checkpoint() {
+	j.restarted = j.ScheduleProgress
+	if j.Unsent == 0 {
+		j.settled = j.ScheduleProgress
+	}
+}
+
+// uncount takes back the unsent times after now. It returns to a checkpoint, from which the leader counts again.
+func (j *cronJob) uncount(now int64) {
+	isEarly := func() bool { return j.Unsent > 0 && j.Due > now }
+	if isEarly() {
+		j.ScheduleProgress = j.restarted
+	}
+	if !isEarly() {
+		return
+	}
+	// The schedule was paused or changed under the wrong clock, so only its first unsent time is still known.
+	j.ScheduleProgress = j.settled
+	if j.Next > now {
+		j.Through = max(j.Through, now)
+	} else if j.Through < j.Next {
+		j.Through, j.Due, j.Unsent = j.Next, j.Next, 1
+	}
+}
+
 // followClock is called after an operator has set the time.
 func (ct *crontab) followClock() {
 	now := ct.cluster.wall.now
@@ -29,9 +55,7 @@ func (ct *crontab) followClock() {
 			continue
 		}
 		ct.update(j, func() {
-			if j.Unsent > 0 && j.Due > now { // some of the unsent times are no longer due
-				j.ScheduleProgress = j.restart
-			}
+			j.uncount(now)
 			ct.moveBack(j, max(now, j.Due))
 		})
 	}
@@ -49,7 +73,7 @@ func (ct *crontab) moveBack(j *cronJob, through int64) {
 	now := ct.cluster.wall.now
 	j.Through = min(j.Through, through)
 	j.Next = j.Through
-	j.restart.Through = min(j.restart.Through, j.Through)
+	j.checkpoint()
 	j.FailingSince = min(j.FailingSince, now)
 	ct.hurry(j)
 	if j.Failure == "" || j.Failure == aheadFailure {
