@@ -100,9 +100,8 @@ export function ask(action) {
     }),
   ]);
   element.oncancel = () => !cancel.disabled;
-  // Without a field to fill in, Enter must not destroy anything.
-  const first = element.querySelector(".field :is(input, textarea, select)") ??
-    element.querySelector(loss ? ".buttons button" : ".buttons button:last-child");
+  // A second press of the Enter that has opened the dialog must not confirm it unread.
+  const first = element.querySelector(".field :is(input, textarea, select)") ?? cancel;
   if (first instanceof HTMLElement) first.focus();
 }
 

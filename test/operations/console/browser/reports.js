@@ -91,6 +91,17 @@ export function reportTests(page) {
     assert.deepEqual([await nextQuestion(page), await depth("twin.q")], [question, 5]);
   });
 
+  it("takes no second press of Enter for the confirmation of a dialog", longOnly, async () => {
+    await withQueues()();
+    await call("PUT", "schedules/twin", yearly);
+    await open(page, "schedules");
+    await page.press("tr:has-text('twin') button:text-is('Run now')", "Enter");
+    await page.locator("dialog form").waitFor();
+    await page.keyboard.press("Enter");
+    await page.locator("dialog").waitFor({ state: "detached" });
+    assert.equal(await depth("twin.q"), 0);
+  });
+
   it("offers to take a message from a queue that an apply had found empty", longOnly, async () => {
     await withQueues()();
     await open(page, "definitions");
