@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // through returns an operator whose requests pass handle, which must call serve.
@@ -47,6 +49,13 @@ func TestRemovalsSpareALateMessage(t *testing.T) {
 	wantText(t, "a forced prune", delayed.apply(exitFailed, "topics: [late.t]", "--prune --force"),
 		"has risen to 1", "--yes takes")
 	wantText(t, "with --yes", delayed.run(exitOK, "queue rm late.q --yes"), "deleted: 2 messages")
+}
+
+func TestPurgeOfAnEmptyHistoryNeedsNoQuestion(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
+	o.all("queue create q history=1h")
+	wantText(t, "the purge", o.run(exitOK, "queue purge "+command.HistoryPrefix+"q"), "0 messages")
 }
 
 func TestSlipsInAnOwnerOrALifetimeAreRefused(t *testing.T) {

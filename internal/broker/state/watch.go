@@ -151,6 +151,7 @@ func (v *View) Watch(name string, now int64) (w Watched, ok bool) {
 		h := v.History(origin)
 		w.History = h
 		w.QueueInfo = QueueInfo{Name: name, Incarnation: h.Incarnation, Depth: h.Records, Bytes: h.Bytes}
+		w.Mark = command.Undefined
 		if records := v.addresses.readable(name); records != nil {
 			w.Mark = records.mark()
 		}
