@@ -167,7 +167,8 @@ func TestSingleNodeServesTheAdminAPI(t *testing.T) {
 			t.Errorf("%s %s: %v", step.method, step.path, err)
 		}
 	}
-	if !reflect.DeepEqual(q, adminapi.Queue{Kind: adminapi.KindQueue, Name: "orders", Workable: new(uint64(0))}) {
+	want := adminapi.Queue{Kind: adminapi.KindQueue, Name: "orders", Mark: q.Mark, Workable: new(uint64(0))}
+	if !reflect.DeepEqual(q, want) || q.Mark == "" {
 		t.Errorf("queue %+v", q)
 	}
 	var status *adminapi.StatusError
