@@ -69,6 +69,8 @@ type mover struct {
 	body    []byte // replaces that of the one message, unless it is nil
 	end     adminapi.EndMark
 	total   adminapi.Moved
+	// requested counts the positions that moveAll has dealt with, for a display of its progress.
+	requested atomic.Uint64
 }
 
 func newMover(c *call, queue string) *mover {
@@ -130,7 +132,7 @@ func (c *call) removeAfterQuestion(queue string) error {
 		return err
 	}
 	var (
-		seen, done  atomic.Uint64
+		seen        atomic.Uint64
 		positions   []uint64
 		incarnation uint64
 	)
@@ -157,16 +159,22 @@ func (c *call) removeAfterQuestion(queue string) error {
 	}
 	c.warnIfKept(&q)
 	x := newMover(c, queue)
-	end = progress(c.Command, "messages", uint64(len(positions)), done.Load)
-	for batch := range slices.Chunk(positions, command.MaxMoved) {
-		x.batch[destination{}] = batch
-		if err = x.flush(incarnation); err != nil {
-			break
-		}
-		done.Add(uint64(len(batch)))
-	}
+	end = progress(c.Command, "messages", uint64(len(positions)), x.requested.Load)
+	err = x.moveAll(incarnation, positions, destination{})
 	end()
 	return x.report(seen.Load(), err)
+}
+
+// moveAll moves the messages at these positions to one destination, in as many requests as that takes.
+func (x *mover) moveAll(incarnation uint64, positions []uint64, to destination) error {
+	for batch := range slices.Chunk(positions, command.MaxMoved) {
+		x.batch[to] = batch
+		if err := x.flush(incarnation); err != nil {
+			return err
+		}
+		x.requested.Add(uint64(len(batch)))
+	}
+	return nil
 }
 
 func (x *mover) flush(incarnation uint64) error {

@@ -3,14 +3,12 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -115,12 +113,7 @@ func (c *call) movePositions(queue string, to destination) error {
 	if x.body, err = c.correction(); err != nil {
 		return err
 	}
-	for batch := range slices.Chunk(positions, command.MaxMoved) {
-		x.batch[to] = batch
-		if err = x.flush(incarnation); err != nil {
-			break
-		}
-	}
+	err = x.moveAll(incarnation, positions, to)
 	err = errors.Join(err, x.closed[to])
 	if missed := named - x.total.Messages - x.total.Displaced; err == nil && missed > 0 {
 		err = fmt.Errorf("queue %s has no waiting message at %d of %s: consumed, moved, expired, or held by a consumer",
