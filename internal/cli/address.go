@@ -46,7 +46,7 @@ func (c *call) deleteAddress(kind, name string) error {
 		return err
 	}
 	c.warnIfKept(q)
-	return c.removeMessages(adminapi.DeleteQueue(name).With(adminapi.OfKind(kind)), "deleted", seenIn(q))
+	return c.removeMessages(adminapi.DeleteQueue(name).With(adminapi.OfKind(kind)), "deleted", "", seenIn(q))
 }
 
 // purgeAddress removes the messages that no consumer holds, in one step.
@@ -77,7 +77,11 @@ func (c *call) purgeAddress(kind, name string) error {
 		}
 	}
 	c.warnIfKept(q)
-	return c.removeMessages(adminapi.PurgeQueue(name).With(adminapi.OfKind(kind)), "purged", said)
+	unit := ""
+	if kind == adminapi.KindTopic {
+		unit = ", counted once for each subscription"
+	}
+	return c.removeMessages(adminapi.PurgeQueue(name).With(adminapi.OfKind(kind)), "purged", unit, said)
 }
 
 // alsoReturned ends the question of a purge, which keeps a message only if a consumer still holds it then.
@@ -117,14 +121,11 @@ func (c *call) doRemoval(r adminapi.Request[adminapi.Done], said *adminapi.Seen)
 	return ask(c, r)
 }
 
-func (c *call) removeMessages(r adminapi.Request[adminapi.Done], done string, said *adminapi.Seen) error {
+// removeMessages is doRemoval, and prints the number of messages, followed by unit.
+func (c *call) removeMessages(r adminapi.Request[adminapi.Done], done, unit string, said *adminapi.Seen) error {
 	answer, err := c.doRemoval(r, said)
 	if err != nil {
 		return err
 	}
-	removed := input.Counted(answer.Removed, "message")
-	if c.Parent().Name() == adminapi.KindTopic && c.Name() == "purge" {
-		removed += ", counted once for each subscription"
-	}
-	return c.printResult(answer, "%s was %s: %s", answer.Name, done, removed)
+	return c.printResult(answer, "%s was %s: %s%s", answer.Name, done, input.Counted(answer.Removed, "message"), unit)
 }
