@@ -15,9 +15,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
-	"github.com/oncemq/oncemq/internal/testkit/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
+	"github.com/oncemq/oncemq/internal/testing/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 

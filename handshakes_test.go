@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestHandshakesWithOneNodeTakeTurns(t *testing.T) {

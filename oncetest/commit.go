@@ -5,7 +5,7 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
+	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 )
 
 // trap drops one commit, or the reply to it.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/leaktest"
 	"github.com/oncemq/oncemq/oncetest"
 )
 

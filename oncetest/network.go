@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
+	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 )
 
 // network carries all traffic to and between the nodes. Faults are injected here, so the nodes run unmodified code.

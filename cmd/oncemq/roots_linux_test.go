@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/security/certs"
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // verifyPublicChain checks a recorded chain as a client with that file of CAs would have on the day of the recording.

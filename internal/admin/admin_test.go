@@ -15,8 +15,8 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

@@ -14,12 +14,12 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // broker connects a real state machine to the real admin API and AMQP frontend, all in the test's goroutine.

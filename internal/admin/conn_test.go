@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
 )
 
 // closingNode records the ConnClose commands. Unless it is stalled, its gateway acts on each at once.

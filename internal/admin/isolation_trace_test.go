@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // plantCorrelation is the correlation ID of all the owner's messages, so that one trace asks for all of them.

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestEveryOperationHasItsOwnID(t *testing.T) {

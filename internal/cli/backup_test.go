@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/bench"
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/bench"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/node"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // testNode holds the addresses of a single node that runs in this process.

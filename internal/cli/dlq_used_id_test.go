@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // Such a dead letter may be a repeat, so neither the command nor the console's request retries it unasked.

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/input"
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
 )
 
 // desk is an operator's home directory, with a node that requires logins.

@@ -33,7 +33,7 @@ func TestMigratedDefinitionsApplyToANode(t *testing.T) {
 	} {
 		t.Run(broker, func(t *testing.T) {
 			t.Parallel()
-			source, dir := filepath.Join("migrate", "testdata", broker), t.TempDir()
+			source, dir := filepath.Join("..", "migrate", "testdata", broker), t.TempDir()
 			args := []string{"migrate", broker}
 			for _, file := range c.files {
 				args = append(args, filepath.Join(source, file))

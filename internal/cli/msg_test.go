@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // Messages can be exported and imported, starting at any line. A missing queue, an invalid line and an invalid

@@ -6,7 +6,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func createSaysWhatItMadePermanent(o operator, n testNode) {

@@ -14,12 +14,12 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/metrics"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/refused"
 	"github.com/oncemq/oncemq/internal/server"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
 )
 
 // scrape returns /metrics for a node that has at least one series of every family. s is nil for a follower.

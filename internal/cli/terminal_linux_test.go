@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // onTerminal runs a command on a pseudo-terminal. Once the screen shows prompt, it types keys; with no prompt it types

@@ -7,7 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
 )
 
 // cataloger is a careless adapter whose log can also be read, and whose connection can be refused.

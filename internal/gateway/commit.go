@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Decision is how a client ends a transaction. The zero value commits it.

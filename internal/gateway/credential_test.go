@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
 )
 
 // openWithToken opens a connection with one role, for a user whose newest token is an administrator's.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
 )
 
 // careless is an adapter that makes none of the optional early checks, together with its connection's log. The embedded

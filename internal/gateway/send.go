@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // MaxMessageSize is the size in bytes of the largest message (limits.md). Conn.MaxMessageSize can be lower.

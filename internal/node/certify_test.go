@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs"
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
 )
 
 // certifyWith signs a node's request and installs the certificate.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/definitions"
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 const productionDefinitions = `

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // wireSocket is an OpenWire connection that reads only when it is told to.

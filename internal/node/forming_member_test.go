@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestStrayNodeHaltsAndJoinsOnceItIsEmpty(t *testing.T) {

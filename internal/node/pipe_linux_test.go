@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestServeStopsWhileItsCertificateBlocks(t *testing.T) {

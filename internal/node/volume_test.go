@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestStopJustAfterTheDirectoryWasSwappedEndsTheProcess(t *testing.T) {

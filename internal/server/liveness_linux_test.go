@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestHeartbeatThatArrivesDuringAStallOfTheNodeCounts(t *testing.T) {

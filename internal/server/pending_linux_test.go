@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // crowded returns a server whose only slot for unopened connections is taken by first.

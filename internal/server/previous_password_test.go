@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/security/auth"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func (b *fakeUsers) setPassword(t *testing.T, name string, p auth.Password, digest bool) {

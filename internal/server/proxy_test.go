@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/security/auth"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func behindProxy(c *Config) { c.IsProxy = netip.Addr.IsLoopback }

@@ -24,8 +24,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 	"github.com/oncemq/oncemq/internal/security/certs"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // never is a time-out that no test reaches.

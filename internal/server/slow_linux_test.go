@@ -21,8 +21,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	stomp "github.com/oncemq/oncemq/internal/protocol/stomp/frontend"
 	"github.com/oncemq/oncemq/internal/security/certs"
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // backlog messages of backlogSize bytes are more than the buffers of a consumer with ack:auto take.

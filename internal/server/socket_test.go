@@ -8,7 +8,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/internal/transport/nowait"
 )
 

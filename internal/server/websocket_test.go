@@ -16,8 +16,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp/frontend"
 	"github.com/oncemq/oncemq/internal/security/auth"
 	"github.com/oncemq/oncemq/internal/security/certs"
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/internal/transport/websocket"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // mockNodes are admin APIs with set behaviours. They record every request but the probes.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
 )
 
 const stallTime = 5 * time.Minute

@@ -15,7 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var firstSeed = flag.Uint64("first-seed", 0, "the first seed of TestListAgreesWithTheClientsLedger")

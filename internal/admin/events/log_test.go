@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/config"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestRepeatsAreBoundedButChangesAreNot(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func scrape(tb testing.TB, m *Metrics, n *statetest.Node) string {

@@ -19,8 +19,8 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/trace"
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // broker is a real state behind the real admin API, in the test's goroutine. The user "billing" has a connection, and

@@ -5,7 +5,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file moves dead, expired and evicted messages to other queues. Each such move is called a death, and is

@@ -3,7 +3,7 @@ package state
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file refuses the messages that would be confirmed, and then reach nobody (rule C33 in internal/rules.md).

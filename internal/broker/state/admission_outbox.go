@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A relay deletes a row of its outbox once the broker has accepted the message. A topic would accept it without keeping

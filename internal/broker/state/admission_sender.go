@@ -3,7 +3,7 @@ package state
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file applies the policy setting stamp-sender. In an address that has it, a message's user-id is the user that

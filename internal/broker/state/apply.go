@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A log entry holds records, and a record holds commands. Each node numbers the records that it proposes. An epoch

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Message groups. All messages with the same group-id (AMQP 1.0 section 3.2.4, or JMSXGroupID) go to one link, the

@@ -1,6 +1,6 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/testkit/mutant"
+import "github.com/oncemq/oncemq/internal/testing/mutant"
 
 // With on-dead-letter=hold, a grouped message that would become a dead letter is put on hold instead (rule C34 in
 // internal/rules.md). That is a back-off without a timer, which only an operator ends. The manual calls such a

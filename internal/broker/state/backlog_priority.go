@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // priorityState is a subscription's position in the messages of one priority. An address numbers the messages of

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // After a failed delivery attempt, the retry schedule can make the message wait before it is delivered again. That

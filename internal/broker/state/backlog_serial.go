@@ -3,7 +3,7 @@ package state
 import (
 	"math"
 
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Serial groups (rule C30 in internal/rules.md). With the policy groups=serial, no link owns a group. A delivery

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A topic stores each message once, however many subscriptions it has. The message has a reference count: the

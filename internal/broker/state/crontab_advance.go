@@ -2,7 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A failed send is tried again after as long as the failure has lasted, within these limits in ms.

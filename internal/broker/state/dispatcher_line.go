@@ -3,7 +3,7 @@ package state
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Due retries take turns in the order in which they came due (rule C30 in internal/rules.md). In the order of the

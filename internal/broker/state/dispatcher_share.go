@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // By default, and under groups=serial or retry-for, due retries get a quarter of the consumers' time while other

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 

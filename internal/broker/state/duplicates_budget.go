@@ -2,7 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file shares the memory for duplicate IDs among the addresses. A window holds the IDs of one address.

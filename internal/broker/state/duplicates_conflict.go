@@ -5,7 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/bodyhash"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A conflict is a message with a remembered duplicate ID and another body. It may be new work under a reused ID, or a

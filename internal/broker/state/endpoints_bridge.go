@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file lets a run of a bridge claim an end (internal/bridge/README.md). A run claims the target first, which

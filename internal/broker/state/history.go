@@ -7,7 +7,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // With the policy setting history, a message that leaves a subscription is added to the history of its address

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // An epoch is one period in which a node takes part in the cluster; its connections end with it. A timeline is the

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // CheckSchedule returns a refusal if s is invalid regardless of the state, and otherwise nil. It does not read the

@@ -5,7 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file executes the Move command, with which an operator moves, copies (Keep) or removes (empty To) messages

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 

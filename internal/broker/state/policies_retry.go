@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The setting retry-for stands for values of the settings in command.RetrySettings. They count as part of its policy.

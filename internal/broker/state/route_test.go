@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func moving(from, to string) command.Route {

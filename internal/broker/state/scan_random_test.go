@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // Feature level 4 evaluates every selector on every message. A cluster that leaves that level at any point must go on

@@ -2,7 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file executes a send outside a transaction. A command's check step only reads, and leaves its findings in

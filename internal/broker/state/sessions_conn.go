@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file opens and ends connections. A connection's gateway node is the node that accepted it. A client is a

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file lets a client learn a transaction's outcome after a failover. A transaction's ID is its session's ID

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A message's head consists of the sections before its body (AMQP 1.0 section 3.2). Every decision about a

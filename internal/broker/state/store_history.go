@@ -2,7 +2,7 @@ package state
 
 import (
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file reads the records of histories (history.go), and counts their memory apart from that of other messages.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file has the rules that keep a reader from wiping or stranding the messages of a durable subscription.

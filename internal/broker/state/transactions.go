@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A command runs in two steps. Its check method only reads, and leaves its findings in the plan p. Its change

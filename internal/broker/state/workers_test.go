@@ -10,8 +10,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // These tests run random workers in simulated time, and judge the dispatcher only by what the workers saw (C30).

@@ -3,7 +3,7 @@ package forming
 import (
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Members with different secrets answer no status requests. But each sees the cluster ID in the other's certificate,

@@ -20,7 +20,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // State is how far a node has come. The values are sent to other nodes and stored, so never change them.

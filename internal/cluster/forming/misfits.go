@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Some mistakes do no harm until a volume is lost. The nodes keep serving, and report them.

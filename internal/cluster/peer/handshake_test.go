@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
 )
 
 func TestBothSidesOfAHandshakeWaitFiveSecondsForASilentPeer(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // event is one call of the Handler.

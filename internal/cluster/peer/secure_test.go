@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/security/certs"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // testCA issues certificates for the nodes of one cluster.

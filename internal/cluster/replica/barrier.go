@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A read barrier is Raft's ReadIndex: the leader checks with a majority that it still leads, and returns its

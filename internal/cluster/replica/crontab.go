@@ -3,7 +3,7 @@ package replica
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/schedule"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // advanceSchedules proposes the commands for the schedules that are due, one batch at a time. It takes the time from

@@ -12,7 +12,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // leader is this node's state as the leader. Each election that it wins creates one, which is dropped with everything

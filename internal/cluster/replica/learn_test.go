@@ -8,7 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
 )
 
 func TestChangeIsFoundAnywhereInTheRange(t *testing.T) {

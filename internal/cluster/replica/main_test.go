@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/leaktest"
 )
 
 // TestMain fails the run if a test leaks a goroutine.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The maintenance step runs about once a second, and frees disk space.

@@ -16,7 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/offline"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/buffer"
 	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A record is a numbered batch of commands from one node, and its body is the encoded commands. The numbers

@@ -11,8 +11,8 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func realMachine(o *Options) { o.testMachine = nil }

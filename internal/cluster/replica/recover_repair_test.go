@@ -14,7 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/recovery"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
 )
 
 // recoverAll starts the nodes, and reopens each whenever it asks for that, as package node does, until all are

@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // follow sets the view's role, leader, term and commit index to Raft's. Nothing else assigns them.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
 )
 
 // lostRequest makes a request at a follower, and drops the frame that forwards it to the leader. The result becomes

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
 )
 
 func unsafe(o *Options) { o.SafetyOff = true }

@@ -10,7 +10,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/buffer"
 	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func sendOf(conn command.ConnID, size int) []byte {

@@ -11,7 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
 )
 
 // nopMailbox is the mailbox of a node without clients.

@@ -16,7 +16,7 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/stored"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
 )
 
 // panickingMachine is the real state machine with a bug: it panics after applying an entry that contains

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
 )
 
 // Nodes must elect a leader even if a sync takes longer than the initial pause between two campaigns.

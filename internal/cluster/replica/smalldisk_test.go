@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var (

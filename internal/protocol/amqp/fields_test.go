@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // mandatory lists, by descriptor, the positions of the fields that must not be absent or null.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // goldenFrames are whole frames, written by hand.

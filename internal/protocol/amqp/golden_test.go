@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // wire parses the notation of the golden tables: hexadecimal bytes, and text that starts with a quote.

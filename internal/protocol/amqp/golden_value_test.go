@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var long300 = strings.Repeat("x", 300)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // goldenSections are single sections, written out from the specification. Each is tested in both directions.

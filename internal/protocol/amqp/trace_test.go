@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // The traces in testdata were printed by third-party clients. Each line is parsed into a struct, passed through

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func stoppedClock() time.Time { return time.Unix(1000, 0) }

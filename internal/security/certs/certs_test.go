@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // The configurations for listeners and clients all require TLS 1.3.

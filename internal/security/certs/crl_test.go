@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // listCA signs revocation lists of any form, also those that package x509 would not write.

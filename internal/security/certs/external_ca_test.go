@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // bootstrappedExternal returns the directory of node 1 in a cluster with an external CA.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func issuerOf(t *testing.T, created time.Time) *Issuer {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var testCluster = [16]byte{0xab, 1, 2, 3}

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func textOf(t *testing.T, file string) string {

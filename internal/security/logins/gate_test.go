@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/security/auth"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
 )
 
 func TestHangingSourceHoldsFewLoginsForALimitedTime(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestLargeBatchHoldsRepeatedValuesOnce(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The cleaner measures time in steps, which are calls of State.Clean, so that the simulator can drive it.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Log is what a State needs of the log in order to leave values there. *wal.Log implements it.

@@ -10,10 +10,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/dirtest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // flushedState creates a closed state in /state with three flushes. It returns the path of its manifest, and that

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testkit/bubble"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
 )
 
 type discardingFS struct{ fsys.FS }

@@ -12,9 +12,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/kv"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/dirtest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // runKeys is how many numbers each of the two queues of a runModel has.

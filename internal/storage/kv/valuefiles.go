@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // valueFileName returns the name of a value file in the state's directory. It sorts after all of Pebble's

@@ -4,9 +4,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/kv"
+	"github.com/oncemq/oncemq/internal/testing/dirtest"
 )
 
 func TestValueFileKeepsNoSpaceBeyondItsEnd(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (

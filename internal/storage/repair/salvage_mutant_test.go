@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Each mutant of the repair must fail the test that guards its rule. The test runs in a child process.

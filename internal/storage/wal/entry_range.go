@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 

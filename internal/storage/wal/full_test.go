@@ -9,10 +9,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/dirtest"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // An append that runs out of space, even halfway, changes nothing and succeeds when it is retried. A crash at

@@ -10,9 +10,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
-	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/dirtest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

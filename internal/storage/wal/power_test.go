@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/storage/datadir/dirtest"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/dirtest"
+	"github.com/oncemq/oncemq/internal/testing/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // The power fails during an append, on a disk that tears, reorders and loses unsynced writes. The log keeps all

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // segment is one file of the log, and seq is its number. The files of discarded segments are recycled as

@@ -2,7 +2,7 @@ package wal
 
 import (
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Locate finds the data of an entry on disk: the path and the number of its segment, and the offset in that

@@ -9,7 +9,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
 )
 
 // wire counts writes, and limits each read to most bytes.

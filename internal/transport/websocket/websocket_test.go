@@ -15,8 +15,8 @@ import (
 
 	coder "github.com/coder/websocket"
 
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/leaktest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }

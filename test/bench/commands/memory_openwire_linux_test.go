@@ -10,7 +10,7 @@ import (
 	"net"
 
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
-	"github.com/oncemq/oncemq/internal/protocol/openwire/wiretest"
+	"github.com/oncemq/oncemq/internal/testing/wiretest"
 )
 
 func overOpenWire(work func(c *wiretest.Conn, body []byte) error) crowdClient {

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/protocol/core"
-	"github.com/oncemq/oncemq/internal/protocol/openwire/wiretest"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+	"github.com/oncemq/oncemq/internal/testing/wiretest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/bench"
+	"github.com/oncemq/oncemq/internal/bench"
 )
 
 // quietPause is the quiet client's pause after each confirmed send.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/test/bench/interleave"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/bench"
+	"github.com/oncemq/oncemq/internal/bench"
 )
 
 // besideQuiet returns the rate of a flood, with the latencies of a quiet client of another queue.

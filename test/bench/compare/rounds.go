@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/test/bench/interleave"
 )
 

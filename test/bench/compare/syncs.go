@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/oncemq/oncemq/internal/cli/bench"
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
 var syncDelays []time.Duration

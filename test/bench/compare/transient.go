@@ -6,7 +6,7 @@ import (
 	"github.com/nats-io/nats.go"
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"github.com/oncemq/oncemq/internal/cli/bench"
+	"github.com/oncemq/oncemq/internal/bench"
 )
 
 // transientBroker is a broker with a Go client that can send messages which need not survive a crash.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/oncemq/oncemq/internal/cli/bench"
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/bench"
+	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
 // workload is a load that the Go client puts on the leader, over 16 connections and with bodies of 1 KiB.

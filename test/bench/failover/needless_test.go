@@ -7,7 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/cli/bench"
+	"github.com/oncemq/oncemq/internal/bench"
 )
 
 // BenchmarkNeedlessFailovers counts the connections that clients with the short silence leave in a healthy cluster.

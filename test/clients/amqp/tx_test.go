@@ -7,7 +7,7 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // The coordinator reports its actual capabilities, and grants credit for 10,000 transactions in a row.

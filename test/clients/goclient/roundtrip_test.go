@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // generator makes random messages that favour the edges of each type, in the forms that Message says arrive unchanged.

@@ -4,8 +4,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/Azure/go-amqp"
 
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/protocol/core"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )

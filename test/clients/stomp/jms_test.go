@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/stomp"
 	"github.com/oncemq/oncemq/test/harness/stompconn"

@@ -19,7 +19,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/onceotel"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/cluster"

@@ -13,7 +13,7 @@ import (
 	"gorm.io/gorm"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/oncesql/oncepgx"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/oncesql"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/cluster"

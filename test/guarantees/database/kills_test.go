@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/demo"
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/demo"
+	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 

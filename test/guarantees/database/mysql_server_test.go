@@ -12,7 +12,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
 // mysqld has the program of each kind of MySQL server.

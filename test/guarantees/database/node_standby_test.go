@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // standbyProbe is a started service with a database and a queue of its own. Its relay has seen the standby.

@@ -3,7 +3,7 @@ package database
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // bookingSchema gives each attempt to book an order a receipt of its own, so a receipt shows which attempt has sent it.

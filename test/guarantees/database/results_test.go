@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // These flags serve to compare the table's results with those of a release.

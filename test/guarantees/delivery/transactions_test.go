@@ -14,7 +14,7 @@ import (
 	"github.com/Azure/go-amqp"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/oncetest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )

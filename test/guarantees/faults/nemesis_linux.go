@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
+	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message/forward"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
-	"github.com/oncemq/oncemq/internal/protocol/openwire/wiretest"
+	"github.com/oncemq/oncemq/internal/testing/wiretest"
 )
 
 var hiddenFromOpenWire = append([]string{forward.OriginalQueue, forward.OriginalID, forward.ActualExpiry},

@@ -1,3 +1,3 @@
-// Package sim runs the simulator of internal/sim on many seeds, and against mutants. These tests are in the
+// Package sim runs the simulator of internal/testing/sim on many seeds, and against mutants. These tests are in the
 // test module because the linearizability checker needs a dependency that the product must not have.
 package sim

@@ -9,7 +9,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/sim"
+	"github.com/oncemq/oncemq/internal/testing/sim"
 )
 
 // judgeTime limits the check of one history. A small one takes microseconds, but one with many unanswered

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/sim"
-	"github.com/oncemq/oncemq/internal/testkit/mutant"
+	"github.com/oncemq/oncemq/internal/testing/mutant"
+	"github.com/oncemq/oncemq/internal/testing/sim"
 )
 
 var (

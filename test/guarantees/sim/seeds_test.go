@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/sim"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/sim"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var (

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/sim"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/sim"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // failure is a failing run, minimized by the shrinker.

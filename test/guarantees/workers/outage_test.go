@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // outage is a run in which the handlers charge orders at a bank that fails. The test plays the bank, which takes an

@@ -8,7 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
+	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 

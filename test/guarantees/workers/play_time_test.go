@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // pass returns when the broker's clock has advanced by that many milliseconds, so that its earlier timers have fired.

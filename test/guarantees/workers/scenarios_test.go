@@ -1,6 +1,6 @@
 package workers
 
-import "github.com/oncemq/oncemq/internal/testkit"
+import "github.com/oncemq/oncemq/internal/testing/testkit"
 
 // withUsers gives a scenario a node to itself, on which every client can log in with a password.
 var withUsers = []string{"--sasl-plain"}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // worker is the test's side of one run of a driver. It reads the driver's lines only while the scenario waits.

@@ -3,7 +3,7 @@ package clients
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/localcluster"
 )
 
 // ClassicJars names the jars of ActiveMQ Classic's broker, which include its client.

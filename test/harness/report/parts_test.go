@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestLongCheckContinuesWithTheStepsThatHaveNotPassed(t *testing.T) {

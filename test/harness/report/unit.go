@@ -14,7 +14,7 @@ import (
 // These packages and tests do much work on one goroutine, move many megabytes, or hash many passwords.
 // Only the nightly run gives them to the race detector.
 var (
-	heavyPackages = internal("broker/state cli cli/bench cli/demo cluster/fsck storage/datadir storage/wal")
+	heavyPackages = internal("broker/state cli bench demo cluster/fsck storage/datadir storage/wal")
 	heavyTestsIn  = internal("cluster/backup cluster/replica storage/kv admin/events node server")
 	heavyTests    = []string{
 		"TestAClusterWithoutTheSecretIsNotCreatedAgain",

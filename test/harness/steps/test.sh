@@ -76,17 +76,17 @@ standby-seeds)
 	process_test -timeout 0 -run 'TestSeeds$' ./guarantees/sim -standby -seeds "$(by_night 50 1000)"
 	;;
 bridge-seeds)
-	long go_test ./internal/sim -run 'TestBridgeMoves|TestEveryBridge' -timeout 0 \
+	long go_test ./internal/testing/sim -run 'TestBridgeMoves|TestEveryBridge' -timeout 0 \
 		-bridge.stride "$(by_night 13 1)" -bridge.seeds "$(by_night 50 3000)" -bridge.seed "$SEED"
 	;;
 operators) # a cluster under a random operator
-	go_test ./internal/sim/operators -timeout 0 -seeds "$(by_night 5000 20000)" -seed "$SEED"
+	go_test ./internal/testing/sim/operators -timeout 0 -seeds "$(by_night 5000 20000)" -seed "$SEED"
 	;;
 links) # every pattern of one-way link failures
-	go_test ./internal/sim -run TestClientsWorkAgainWhateverLinksFailOneWay -all-patterns -timeout 0
+	go_test ./internal/testing/sim -run TestClientsWorkAgainWhateverLinksFailOneWay -all-patterns -timeout 0
 	;;
 model) # histories against the reference model, and the isolation of users
-	long go_test ./internal/broker/state/reference -timeout 0 \
+	long go_test ./internal/testing/reference -timeout 0 \
 		-model.seed="$SEED" -model.seeds="${HISTORIES:-$(by_night 1000 20000)}"
 	long go_test ./internal/admin ./internal/protocol/*/frontend -timeout 0 -run StayWithinTheirGrants \
 		-isolation.seed="$SEED" -isolation.seeds="${ISOLATIONS:-$(by_night 200 10000)}"
@@ -116,12 +116,12 @@ forwarding) # random messages through random chains of routes, moves, bridges an
 mutants-short) # one of each kind of rule: durability, commit, redelivery, fencing, duplicates, liveness and time
 	some=log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared
 	some+=,one-way-node-keeps-its-epoch,leader-stays-forgotten,own-clock-before-a-majority
-	go_test -tags mutants ./internal/sim -run TestScenariosFind -timeout 0
+	go_test -tags mutants ./internal/testing/sim -run TestScenariosFind -timeout 0
 	process_test -tags mutants ./guarantees/sim -run 'TestMutants$' -timeout 0 -v -budget 500 -mutant "$some"
 	;;
 mutants-scripted)
 	export ONCEMQ_LONG=1
-	go_test -tags mutants ./internal/sim/... -timeout 1h \
+	go_test -tags mutants ./internal/testing/sim/... -timeout 1h \
 		-run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds|TestSchedulesFind'
 	go_test -tags mutants ./internal/cluster/replica -timeout 1h \
 		-run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom'

@@ -10,8 +10,8 @@ import (
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/testkit"
-	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 )
 
 // distance sets the conditions of the line to each of the site's nodes.

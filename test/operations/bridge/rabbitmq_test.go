@@ -12,7 +12,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // rabbitQueue is a queue of RabbitMQ, as its AMQP 0-9-1 programs use it. A local queue and the bridge have its name.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestImageIsSoonHealthyAndExposesThePlainPort(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit/faultproxy"
+	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 )
 
 var benchStandby = flag.Bool("bench-standby", false, "measure what a distant standby costs a commit")

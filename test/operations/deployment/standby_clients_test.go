@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/test/harness/clients"
 	"github.com/oncemq/oncemq/test/harness/jms"
 	"github.com/oncemq/oncemq/test/harness/stomp"

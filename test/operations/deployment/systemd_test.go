@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // systemd's watchdog sends SIGABRT. The node must not end with a status that the unit takes for invalid settings.

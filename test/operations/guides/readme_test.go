@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/test/harness/manual"
 )
 

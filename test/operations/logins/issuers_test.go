@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // explain returns the report of "user test" for a token, as JSON.

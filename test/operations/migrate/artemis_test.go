@@ -14,7 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/cli/migrate"
+	"github.com/oncemq/oncemq/internal/migrate"
 	"github.com/oncemq/oncemq/test/harness/clients"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/cli/migrate"
+	"github.com/oncemq/oncemq/internal/migrate"
 )
 
 // aspect is a way in which a message can fare differently.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oncemq/oncemq/internal/cli/migrate"
+	"github.com/oncemq/oncemq/internal/migrate"
 )
 
 // This file generates the programs of a move. The exported fields are those that Steps.java reads.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/cli/migrate"
+	"github.com/oncemq/oncemq/internal/migrate"
 	"github.com/oncemq/oncemq/test/harness/clients"
 )
 

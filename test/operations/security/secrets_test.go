@@ -20,7 +20,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/security/certs"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/slapd"

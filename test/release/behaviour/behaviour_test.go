@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/test/harness/breaks"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 	"github.com/oncemq/oncemq/test/harness/oldversions"
@@ -40,7 +40,7 @@ func TestLastReleasePassesItsTestsWithTodaysProduct(t *testing.T) {
 	replaceProduct(t, tree)
 	dropRewordedLines(t, tree)
 	takeUpgradeSteps(t, tree)
-	followAdminClient(t, tree)
+	followMovedPackages(t, tree)
 	setUp(t, tree)
 	for _, name := range glob(tree, blackBoxes...) {
 		if slices.Contains(exceptions[name], wholePackage) {

@@ -17,8 +17,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
-	"github.com/oncemq/oncemq/internal/security/certs/certstest"
+	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/testing/certstest"
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 

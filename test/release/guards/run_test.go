@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // editedBuild is the product and its tests, with all edits compiled in.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncemq/oncemq/internal/cli/localcluster"
+	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/test/harness/checkout"
 )
 

@@ -45,7 +45,7 @@ var owners = map[string]string{
 // Pebble's file system interface is also that of the log, so the packages that provide file systems import it.
 const (
 	pebbleFiles = "github.com/cockroachdb/pebble/v2/vfs"
-	fileSystems = "internal/storage/fsys/* internal/testkit/testdisk/*"
+	fileSystems = "internal/storage/fsys/* internal/testing/testdisk/*"
 )
 
 func hasImport(list, imported string) bool {

@@ -53,7 +53,7 @@ func TestSleepsAreRecognised(t *testing.T) {
 
 func TestSimulatedTimeComesFromPackageBubble(t *testing.T) {
 	eachGoFile(t, ".", func(path string, text []byte) {
-		if strings.Contains(string(text), "synctest"+".Test(") && path != "internal/testkit/bubble/bubble.go" {
+		if strings.Contains(string(text), "synctest"+".Test(") && path != "internal/testing/bubble/bubble.go" {
 			t.Errorf("%s can crash the race detector: call bubble.Test", path)
 		}
 	})
@@ -82,7 +82,7 @@ func TestOnlyTestkitDefinesTheLongForm(t *testing.T) {
 			readers = append(readers, path)
 		}
 	})
-	if want := []string{"internal/testkit/long.go"}; !slices.Equal(readers, want) {
+	if want := []string{"internal/testing/testkit/long.go"}; !slices.Equal(readers, want) {
 		t.Errorf("%s is read by %q, want only %q", variable, readers, want)
 	}
 }

@@ -14,7 +14,7 @@ var rawRequest = regexp.MustCompile(
 // notices when the API changes.
 func TestCommandsSpellNoPathOfTheAdminAPI(t *testing.T) {
 	allowed := map[string]bool{
-		"internal/cli/bench/leader.go":    true, // calls the routes that the benchmark itself adds
+		"internal/bench/leader.go":        true, // calls the routes that the benchmark itself adds
 		"internal/cli/kubesecrets/api.go": true, // Kubernetes has such paths too
 	}
 	checked := 0

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // The deterministic packages must not range over maps except to sort them, and must not use concurrency. Only message

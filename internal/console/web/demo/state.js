@@ -1,4 +1,4 @@
-// What the demo tells its page, and what the page can ask of it. internal/cli/demo/page.go is the other side.
+// What the demo tells its page, and what the page can ask of it. internal/demo/page.go is the other side.
 
 import { sentence } from "../lib/format.js";
 import { toast } from "../ui/toast.js";

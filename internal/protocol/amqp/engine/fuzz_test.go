@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // FuzzConn feeds a server and a client a valid Open and then arbitrary bytes, in two pieces. The caller answers

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestBurstOfTransfersReusesOneBuffer(t *testing.T) {

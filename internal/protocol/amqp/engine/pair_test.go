@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // end is one of two connected engines. It answers the events that need an answer, and records the others.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // Frames on a channel without a session are ignored. A session that we have ended ignores all frames until the

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite testdata/*.txt instead of comparing")

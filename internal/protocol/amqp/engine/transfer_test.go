@@ -9,7 +9,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // A large message is split to fit the peer's max-frame-size and arrives intact, however its payload was

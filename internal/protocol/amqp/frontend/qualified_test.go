@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // durableAs makes a receiver ask for a durable subscription with the given name.

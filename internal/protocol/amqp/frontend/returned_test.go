@@ -5,7 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // A message that arrives after a drain must not overtake one that the consumer returns before it gives credit again.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state/statetest"
 	"github.com/oncemq/oncemq/internal/budget"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
@@ -17,7 +16,8 @@ import (
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
 	"github.com/oncemq/oncemq/internal/refused"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/statetest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // localLog is the log of a single node. It applies commands to a real state machine on request, in the caller's

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testkit"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // Qpid JMS ends a session without detaching its links first.

@@ -3,8 +3,8 @@ package frontend
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestSilence(t *testing.T) {

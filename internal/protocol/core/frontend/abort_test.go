@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/core"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestClientThatIsRestoringASessionLearnsThatTheNodeGivesUp(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/core"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func bytesTo(address string, size int) *core.Send {

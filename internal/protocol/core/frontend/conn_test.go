@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/core"
 	"github.com/oncemq/oncemq/internal/security/auth"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestSilenceEndsTheConnectionAfterItsTTL(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/core"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 // failOver creates a session again on a new connection, and returns what the broker says on its channel meanwhile.

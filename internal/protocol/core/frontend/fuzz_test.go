@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/core"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 // FuzzBytes gives a session arbitrary input. The adapter must not panic, must write whole frames, and must leave

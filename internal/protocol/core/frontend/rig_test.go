@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/core"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 // threeNodes returns a cluster in which the first node is this one.

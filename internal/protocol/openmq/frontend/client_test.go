@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 // patient is an adapter with a very long idle time-out, because test clients send nothing while time passes.

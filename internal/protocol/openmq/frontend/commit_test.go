@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 // sendIn starts a transaction with one message to the queue q.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
 	"github.com/oncemq/oncemq/internal/protocol/wire"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 // withSize makes an encoded packet declare a size.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestDeliveryThatUsesUpTheCreditIsMarked(t *testing.T) {

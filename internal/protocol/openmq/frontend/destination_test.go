@@ -6,9 +6,9 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 const replies = openmq.TemporaryQueuePrefix + "127.0.0.1/45024/1"

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openmq"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestUsersStayWithinTheirGrants(t *testing.T) {

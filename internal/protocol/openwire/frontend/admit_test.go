@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestHeldBackSendsStayWithinTheirShare(t *testing.T) {

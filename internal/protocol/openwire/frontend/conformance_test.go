@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
 	"github.com/oncemq/oncemq/internal/protocol/openwire/frontend"
-	"github.com/oncemq/oncemq/internal/protocol/openwire/wiretest"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
+	"github.com/oncemq/oncemq/internal/testing/wiretest"
 )
 
 func TestRequestsDoNotGrowWithIdleLinks(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
-	"github.com/oncemq/oncemq/internal/protocol/openwire/wiretest"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
+	"github.com/oncemq/oncemq/internal/testing/wiretest"
 )
 
 func TestUsersStayWithinTheirGrants(t *testing.T) {

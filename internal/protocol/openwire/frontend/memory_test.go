@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
-	"github.com/oncemq/oncemq/internal/protocol/openwire/wiretest"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
+	"github.com/oncemq/oncemq/internal/testing/wiretest"
 )
 
 // Each message has a small frame, and needs more than the node's whole share for input.

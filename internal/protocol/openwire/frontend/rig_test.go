@@ -9,10 +9,10 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/message/jms"
 	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 // rig is a broker in memory. Its clients write single commands, to do what a real one does only in a race.

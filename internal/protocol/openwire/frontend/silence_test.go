@@ -3,8 +3,8 @@ package frontend_test
 import (
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/openwire"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestSilence(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestMissingFeaturesOfActiveMQAreRefusedByName(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 const toQueue, toTopic = "destination:/queue/q", "destination:/topic/q"

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 var adapter = New(Config{}).Codec

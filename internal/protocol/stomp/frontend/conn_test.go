@@ -8,8 +8,8 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func summary(frames []*stomp.Frame) string {

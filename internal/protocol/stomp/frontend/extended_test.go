@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 const extendedClient = "oncemq-client:0123456789abcdef0123456789abcdef/"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 func TestUsersStayWithinTheirGrants(t *testing.T) {

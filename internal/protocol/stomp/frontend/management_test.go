@@ -5,7 +5,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 const toManagement, asksBroker = "destination:activemq.management", "_AMQ_ResourceName:broker"

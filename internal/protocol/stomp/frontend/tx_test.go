@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/gateway/gatewaytest"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
+	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
 
 // worker returns a client that holds the messages 1, 2 and 3 of the queue in, and has begun the transactions a and b.

@@ -1,0 +1,45 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testing/mutant"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+)
+
+// runWithSchedules gives every second seed a minority of wrong clocks, and some a standby site or five voters.
+func runWithSchedules(i uint64) *Result {
+	cfg := Config{Seed: i, Schedules: true, Jobs: 2, Standby: i%5 == 3, Five: i%5 == 4}
+	if i%2 == 0 {
+		cfg.Seed = 2 + 13*i
+	}
+	return Run(cfg)
+}
+
+func TestSchedulesAccountForEachDueTime(t *testing.T) {
+	t.Parallel()
+	runSeeds(t, firstSeeds(testkit.ByForm(10, 100)), runWithSchedules,
+		"schedule: leader crashes at a due time", "schedule: one message for several times",
+		"schedule blocked: "+cronFull, "schedule blocked: "+cronUnread, "schedule blocked: "+cronOwned)
+}
+
+func TestSchedulesFindMutants(t *testing.T) {
+	if !mutant.Enabled {
+		t.Skip("only with -tags mutants")
+	}
+	defer mutant.Set("")
+	for _, m := range mutant.Schedules() {
+		t.Run(string(m), func(t *testing.T) {
+			if !mutant.Set(m) {
+				t.Fatal("it is not defined")
+			}
+			for seed := range uint64(100) {
+				if found := runWithSchedules(seed).Violations; len(found) > 0 {
+					t.Logf("seed %d: %.150s", seed, found[0])
+					return
+				}
+			}
+			t.Error("it survived")
+		})
+	}
+}
