@@ -35,7 +35,7 @@ endef
 GO      ?= go
 SITE    ?= .cache/site
 PEERS   ?= $(CURDIR)/.cache/peers
-AGAINST ?= b4ad783e
+AGAINST ?= c82ef1fd
 NIGHTLY ?= $(ONCEMQ_NIGHTLY)
 # An optional folder with other projects' test suites and samples. The checks that use it are skipped without it.
 SHARED  ?= ../shared
@@ -171,7 +171,7 @@ test-packaging: dist-host setup-debian-utilities
 
 # What a release records for later ones. packaging/releasing.md says when.
 
-LOGS = testdata/logs/$(or $(VERSION),$(error set VERSION, as in VERSION=v0.11.0))
+LOGS = testdata/logs/$(or $(VERSION),$(error set VERSION, as in VERSION=v0.12.0))
 
 record-replay-logs:
 	@test ! -e internal/broker/state/$(LOGS).log.gz || { echo "$(VERSION) is recorded already"; exit 2; }
@@ -179,7 +179,7 @@ record-replay-logs:
 		-record $(LOGS).log.gz -scenarios $(LOGS)-scenarios.log.gz
 
 record-fixtures: links
-	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.11.0 COMMIT=abc1234"; exit 2; }
+	@test -n "$(VERSION)" -a -n "$(COMMIT)" || { echo "make record-fixtures VERSION=v0.12.0 COMMIT=abc1234"; exit 2; }
 	cd test && $(GO) test ./release/fixtures -run TestGenerate -count=1 -version $(VERSION) -commit $(COMMIT)
 
 # Benchmarks.

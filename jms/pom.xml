@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.github.oncemq</groupId>
   <artifactId>oncemq-jms-parent</artifactId>
-  <version>0.11.0</version>
+  <version>0.12.0</version>
   <packaging>pom</packaging>
   <name>OncemQ for Java</name>
   <description>Qpid JMS with a commit that tells the truth, for OncemQ</description>

@@ -35,12 +35,12 @@
     <dependency>
       <groupId>io.github.oncemq</groupId>
       <artifactId>oncemq-spring-boot-starter</artifactId>
-      <version>0.11.0</version>
+      <version>0.12.0</version>
     </dependency>
     <dependency>
       <groupId>io.github.oncemq</groupId>
       <artifactId>oncemq-junit</artifactId>
-      <version>0.11.0</version>
+      <version>0.12.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

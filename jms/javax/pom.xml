@@ -3,7 +3,7 @@
   <parent>
     <groupId>io.github.oncemq</groupId>
     <artifactId>oncemq-jms-parent</artifactId>
-    <version>0.11.0</version>
+    <version>0.12.0</version>
   </parent>
   <artifactId>oncemq-jms-javax</artifactId>
   <name>OncemQ for JMS 2</name>

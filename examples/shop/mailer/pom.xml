@@ -20,7 +20,7 @@
     <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId><scope>runtime</scope></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-test</artifactId><scope>test</scope></dependency>
     <!-- These are not on Maven Central: run "mvn install" in jms/ first. -->
-    <dependency><groupId>io.github.oncemq</groupId><artifactId>oncemq-spring-boot-starter</artifactId><version>0.11.0</version></dependency>
-    <dependency><groupId>io.github.oncemq</groupId><artifactId>oncemq-junit</artifactId><version>0.11.0</version><scope>test</scope></dependency>
+    <dependency><groupId>io.github.oncemq</groupId><artifactId>oncemq-spring-boot-starter</artifactId><version>0.12.0</version></dependency>
+    <dependency><groupId>io.github.oncemq</groupId><artifactId>oncemq-junit</artifactId><version>0.12.0</version><scope>test</scope></dependency>
   </dependencies>
 </project>

@@ -20,14 +20,15 @@ const (
 	Level9 = 9 // v0.9.0: serial groups, retry-for, retries at a named time, and stall-time
 
 	Level10 = 10 // v0.10.0: serial groups that follow the load, and a share of time for retries
-	Level11 = 11 // not released yet: every change of what an entry does belongs here
+	Level11 = 11 // v0.11.0: safe defaults, schedules, max-in-flight, and messages on hold
+	Level12 = 12 // not released yet: every change of what an entry does belongs here
 
 	// ReleasedLevel is the highest level that is frozen: its behaviour and its stored bytes never change again.
-	ReleasedLevel = Level10
+	ReleasedLevel = Level11
 	// Level is the highest level that this binary knows. New clusters start at it.
 	Level = newestLevel + nextLevels
 
-	newestLevel = Level11
+	newestLevel = Level12
 )
 
 // MaxVersion is the longest version string in a command, in bytes.

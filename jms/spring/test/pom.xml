@@ -24,8 +24,8 @@
     </dependencies>
   </dependencyManagement>
   <dependencies>
-    <dependency><groupId>io.github.oncemq</groupId><artifactId>oncemq-spring-boot-starter</artifactId><version>0.11.0</version></dependency>
-    <dependency><groupId>io.github.oncemq</groupId><artifactId>oncemq-junit</artifactId><version>0.11.0</version></dependency>
+    <dependency><groupId>io.github.oncemq</groupId><artifactId>oncemq-spring-boot-starter</artifactId><version>0.12.0</version></dependency>
+    <dependency><groupId>io.github.oncemq</groupId><artifactId>oncemq-junit</artifactId><version>0.12.0</version></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-actuator</artifactId></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-data-jpa</artifactId></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-test</artifactId></dependency>

@@ -30,6 +30,7 @@ var Commits = []string{
 	"06310606", // v0.8.0
 	"3517cc2a", // v0.9.0
 	"b4ad783e", // v0.10.0
+	"c82ef1fd", // v0.11.0
 }
 
 // Last returns the commit of the last release, whose programs must keep working.

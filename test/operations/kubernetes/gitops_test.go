@@ -122,8 +122,8 @@ func TestUpgradeFromTheChartOfV4(t *testing.T) {
 	l.finish(commitLimit)
 }
 
-// lastRelease is the commit of v0.10.0. run.sh builds its image.
-const lastRelease = "b4ad783e"
+// lastRelease is the commit of v0.11.0. run.sh builds its image.
+const lastRelease = "c82ef1fd"
 
 func TestUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	t.Parallel()

@@ -7,7 +7,7 @@ umask 022
 export ONCEMQ_TEST_KUBERNETES=${ONCEMQ_TEST_KUBERNETES:-/var/cache/oncemq-kubernetes}
 work=$ONCEMQ_TEST_KUBERNETES
 kubernetes=1.34.3
-releases=(5258348 69d8b9a3 b4ad783e)
+releases=(5258348 69d8b9a3 c82ef1fd)
 go=${GO:-go}
 
 sandbox() { bash test/operations/kubernetes/sandbox.sh "$@"; }

@@ -36,17 +36,7 @@ var reworded = map[string]string{}
 
 // upgraded has, by file, the old and the new text of a setting that an upgrade step changes. All of the release's
 // database tests share these servers, so a break for each would hide what else they show. Read only.
-var upgraded = map[string][]string{
-	"test/guarantees/database/unconfirmed_test.go": {
-		"SELECT, DELETE ON oncemq_outbox", "SELECT, UPDATE, DELETE ON oncemq_outbox",
-	},
-	"test/guarantees/database/servers_test.go":        {"synchronous(off)", "synchronous(full)"},
-	"test/guarantees/database/mysql_server_test.go":   {"at-trx-commit=2", "at-trx-commit=1"},
-	"test/operations/deployment/members_test.go":      {`m.ok("revive")`, `m.ok("undrain")`},
-	"test/guarantees/faults/nemesis_corrupt_linux.go": {"node/revive", "node/undrain"},
-	// A test has that table too. They were apart only while a service's schema became the user's default one.
-	"oncesql/example_test.go": {`"seen", OutboxTable: "unsent"`, `"seen", OutboxTable: "pending"`},
-}
+var upgraded = map[string][]string{}
 
 // ourDependency matches the name and the version of one of our jars in a POM. Its group ends before the version.
 var ourDependency = regexp.MustCompile(`(<artifactId>oncemq-[^<]+</artifactId>\s*<version>)[^<]+`)

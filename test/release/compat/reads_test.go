@@ -50,7 +50,7 @@ var notReads = regexp.MustCompile(
 var needCluster = regexp.MustCompile(`^(check (standby|production)|cluster promote)`)
 
 // newCommands has the first words of the commands that ask for something which the last release lacks.
-var newCommands = []string{"schedule"}
+var newCommands []string
 
 // TestTodaysReadCommandsWorkWithReleasedNodes finds the read commands by trying all commands on today's node: they
 // are those that send no request that changes something. During an upgrade, each must work with a released node too.

@@ -67,9 +67,9 @@ record 2 grant test shop spare send -o json
 json limit set shop connections=10 message-bytes=1MiB
 json limit ls
 json user ls
-newer=1 json user info shop
-newer=1 json role info orders
-newer=1 json quota ls
+json user info shop
+json role info orders
+json quota ls
 json limit rm shop
 json token add admin laptop --expires 720h
 json token ls admin
@@ -83,13 +83,13 @@ json context rm here
 # Addresses and messages.
 json policy set 'orders.#' max-messages=1000 when-full=hold
 json policy ls
-newer=1 json policy info 'orders.#'
+json policy info 'orders.#'
 json policy test orders.eu
 json queue create orders
 json queue update orders max-failures=3
-newer=1 json queue retry orders
+json queue retry orders
 json topic create prices
-newer=1 json topic retry prices
+json topic retry prices
 json topic update prices default-ttl=3600000 --yes
 record 1 queue info no-such-queue
 json msg send orders pears --id order-17 -p region=EU --ttl 1h
@@ -102,10 +102,10 @@ record 0 msg import orders.old orders.jsonl --url "amqp://$NET.1:13072" --user s
 json msg copy orders orders.old --limit 1
 json msg move orders.old orders --selector "region = 'US'"
 json msg rm orders.old --selector "region = 'EU'" --dry-run
-newer=1 json msg copy orders orders.old --position 1 --dry-run
+json msg copy orders orders.old --position 1 --dry-run
 json msg recv orders.old
 record 1 msg replay orders.old --since 1h
-newer=1 json msg replays orders.old
+json msg replays orders.old
 json queue dedup show orders --id order-18
 json queue dedup clear orders --dry-run
 json queue dedup clear orders
@@ -129,29 +129,29 @@ json topic ls
 for verb in info pause why resume; do json topic $verb prices; done
 json topic purge prices --yes
 json sub ls
-newer=1 json sub create prices audit --user shop
-newer=1 json bridge add copy --from prices --to orders --selector never
-for verb in pause info why resume rm; do newer=1 json bridge $verb copy; done
-newer=1 json bridge ls
-newer=1 json bridge ends
-newer=1 json route add copy --from prices --to orders --copy --selector never
-newer=1 json route ls
-for verb in set info rm; do newer=1 json route $verb copy; done
-newer=1 json schedule add yearly --to orders --cron @yearly
-newer=1 json schedule ls
-for verb in set info pause resume run rewind rm; do newer=1 json schedule $verb yearly; done
+json sub create prices audit --user shop
+json bridge add copy --from prices --to orders --selector never
+for verb in pause info why resume rm; do json bridge $verb copy; done
+json bridge ls
+json bridge ends
+json route add copy --from prices --to orders --copy --selector never
+json route ls
+for verb in set info rm; do json route $verb copy; done
+json schedule add yearly --to orders --cron @yearly
+json schedule ls
+for verb in set info pause resume run rewind rm; do json schedule $verb yearly; done
 for verb in info pause resume; do json sub $verb prices till; done
 json sub purge prices till --yes
 for noun in consumer session link conn; do json $noun ls; done
-newer=1 json link ls --local
+json link ls --local
 connection=$(oncemq conn ls --where client=till-1 -o name)
 json conn info "$connection"
 json top --once
 json tx commit sale-1
 json tx rollback sale-2 --yes
 json tx forget sale-2
-newer=1 json leftover ls
-newer=1 json leftover rm shop
+json leftover ls
+json leftover rm shop
 json events '^audit.heuristic'
 json report report.zip
 json check node
@@ -167,15 +167,15 @@ json def export
 oncemq def export >definitions.yaml
 json def lint definitions.yaml
 echo '<addresses><address name="invoices"><anycast/></address></addresses>' >broker.xml
-newer=1 json migrate artemis broker.xml
+json migrate artemis broker.xml
 echo '<broker><destinations><queue physicalName="parcels"/></destinations></broker>' >activemq.xml
-newer=1 json migrate activemq activemq.xml
+json migrate activemq activemq.xml
 echo imq.autocreate.topic=false >config.properties
-newer=1 json migrate openmq config.properties
+json migrate openmq config.properties
 json backup create friday.backup
 json backup verify friday.backup
 json backup restore friday.backup --data restored
-newer=1 record 2 check production -o json
+record 2 check production -o json
 
 json conn close "$connection"
 kill $client
@@ -190,7 +190,7 @@ for n in 2 3; do
 done
 json check cluster --wait 10m
 json cluster status
-newer=1 json status
+json status
 for n in 1 2 3; do admin_get $n /metrics >out/node$n.metrics; done
 admin_get 1 /api/v1/openapi.json >out/openapi.json
 json cluster await-quorum
@@ -205,8 +205,8 @@ ln -s "$((leader % 3 + 1)).yaml" follower.yaml
 json cluster drain -c follower.yaml --over 1ms
 json cluster undrain -c follower.yaml
 json cluster transfer "mq$leader"
-newer=1 json cluster switchover main
-newer=1 record 1 cluster promote --dry-run
+json cluster switchover main
+record 1 cluster promote --dry-run
 json cluster remove mq2 mq3
 
 # Removal.
@@ -232,7 +232,7 @@ json fsck n1
 record 0 fsck n1
 echo garbage >restored/STAMP
 record 1 fsck restored
-newer=1 json recover clear-alarm --data n1
+json recover clear-alarm --data n1
 record 2 recover --force-new-cluster --data n1
 record 0 recover --force-new-cluster --data n1 --yes
 
