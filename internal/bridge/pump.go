@@ -11,7 +11,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The limits on the messages in flight.
@@ -197,9 +196,6 @@ func (p *pump) send(now time.Time) {
 			x.send = p.r.sender.Send(p.messages.write(x.crossing, now))
 		}
 		p.sent++
-		if mutant.On(mutant.BridgeAcceptsEarly) {
-			x.delivery.SettleUnconfirmed(accepted)
-		}
 	}
 }
 

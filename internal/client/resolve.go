@@ -3,8 +3,6 @@ package client
 import (
 	"errors"
 	"fmt"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // onDisconnect handles the loss of the connection. The node had collected the transaction's operations only in
@@ -20,7 +18,7 @@ func (tx *Tx) onDisconnect() {
 	tx.declared = false
 	tx.interrupted, tx.settlesSent = true, 0
 	switch {
-	case tx.state == txRollingBack, tx.commitSent && mutant.On(mutant.UnknownRolledBack):
+	case tx.state == txRollingBack:
 		tx.decide(TxRolledBack, tx.reason)
 	case tx.session.RollbackOnFailover && !tx.commitSent:
 		tx.decide(TxRolledBack, errFailover) // its commit was not sent, so it cannot have committed

@@ -8,7 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 	"github.com/oncemq/oncemq/internal/protocol/amqp/engine"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // ErrUnknown means that an operation may have taken effect, and that the client cannot find out. It is wrapped
@@ -125,9 +124,6 @@ var supportedOutcomes = []message.Symbol{
 func (snd *Sender) onAttach(ev *engine.Event) {
 	if ev.Refused {
 		return // a Detach with the reason follows
-	}
-	for x := snd.first; x != nil && mutant.On(mutant.ClientRepeats); x = x.next {
-		x.number = 0
 	}
 	for _, u := range ev.Attach.Unsettled {
 		if len(u.Tag) != 8 {

@@ -26,7 +26,7 @@ var (
 		`^\w+_(SERVICE_(HOST|PORT\w*)=|PORT_\d+_(TCP|UDP|SCTP)\w*=|PORT=(tcp|udp|sctp)://)`)
 	// toolVariable matches the names that the demo and the project's tests use, and pass on to their nodes.
 	toolVariable = regexp.MustCompile(`^` + envPrefix + `((DEMO|FAULTS|SOAK|TEST)_\w+|` +
-		`CATCHUP|DEB|FIXTURE|KEYCLOAK|LONG|LOSSES|MUTANT|SCREENSHOTS|SEED|SETUP|TOOLS)$`)
+		`CATCHUP|DEB|FIXTURE|KEYCLOAK|LONG|LOSSES|SCREENSHOTS|SEED|SETUP|TOOLS)$`)
 )
 
 // UnknownVariables returns a sentence for each variable that looks like a setting but is none. environ has NAME=VALUE

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Decision is how a client ends a transaction. The zero value commits it.
@@ -124,9 +123,6 @@ func (t *Tx) proposeCommit() {
 	}
 	*commit = command.Commit{}
 	t.dropMessages()
-	if mutant.On(mutant.EarlyAnswer) {
-		t.port.Finished(d.Receipt, Result{})
-	}
 }
 
 func (t *Tx) expectDecision() uint64 {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // MaxMessageSize is the size in bytes of the largest message (limits.md). Conn.MaxMessageSize can be lower.
@@ -129,8 +128,6 @@ func (p *Producer) Send(m Message) {
 	p.stopIfHeldBack()
 	if m.NoAnswer {
 		c.records.markUnanswered()
-	} else if mutant.On(mutant.EarlySent) {
-		p.port.Accepted(m.Receipt, nil)
 	}
 }
 

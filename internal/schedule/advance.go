@@ -6,7 +6,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -49,9 +48,6 @@ func advance(s *state.ScheduleInfo, now int64) *command.ScheduleAdvance {
 		}
 		p.Through, p.Due = p.Next, p.Next
 		p.Unsent++
-	}
-	if p.Unsent > 1 && mutant.On(mutant.MissedRunsUncounted) {
-		p.Unsent = 1
 	}
 	if p.Next > now && p.Unsent > 0 {
 		due := time.UnixMilli(p.Due).In(calendar.zone)

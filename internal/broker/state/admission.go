@@ -6,7 +6,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Every message enters an address through admit, whether a client sent it or it comes from another address.
@@ -77,9 +76,7 @@ func (in *incoming) read(payload []byte, now *wallClock) {
 	in.priority = in.head.Priority()
 	in.group = groupCodeOf(&in.head)
 	in.expires = expiryOf(&in.head, now)
-	if !mutant.On(mutant.DelayIgnored) {
-		in.due = dueAt(&in.head, now)
-	}
+	in.due = dueAt(&in.head, now)
 }
 
 // storeSend admits a message that is sent to a to all its receivers. It reports whether any of them keeps the

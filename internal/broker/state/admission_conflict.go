@@ -4,7 +4,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file makes the dead letter of a conflict, which is a message with a used duplicate ID and another body
@@ -48,7 +47,7 @@ func (am *admission) storeConflict(a *address, s sent, payer *account) {
 // Such a message has not passed those yet, so a move to to must complete its send. Routes know its sender only if from
 // stamps senders.
 func (am *admission) unsent(from, to *address, mi uint32) (s sent, ok bool) {
-	if !am.cluster.has(command.BodiesAreCompared) || (!to.topic && !to.routed) || mutant.On(mutant.RetrySkipsRoutes) {
+	if !am.cluster.has(command.BodiesAreCompared) || (!to.topic && !to.routed) {
 		return s, false
 	}
 	deaths := parseDeaths(am.deliveries.overlayOf(from.queue, mi))

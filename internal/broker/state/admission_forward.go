@@ -5,7 +5,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file moves dead, expired and evicted messages to other queues. Each such move is called a death, and is
@@ -77,7 +76,7 @@ func (am *admission) expireFor(s *subscription, mi uint32) {
 // that the broker schedules must not turn a message that fails into one that vanishes.
 func (am *admission) expiresBetweenRetries(s *subscription, mi uint32) bool {
 	r := am.policies.rulesOf(s.address)
-	if !r.keepsOrder || am.addresses.isOwnDLQ(s.address) || mutant.On(mutant.FailingMessageExpires) {
+	if !r.keepsOrder || am.addresses.isOwnDLQ(s.address) {
 		return false
 	}
 	if am.deliveries.exists(s, am.store.messages.At(mi).seq) {

@@ -3,7 +3,6 @@ package state
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file refuses the messages that would be confirmed, and then reach nobody (rule C33 in internal/rules.md).
@@ -34,5 +33,5 @@ func (am *admission) expiresBeforeDue(a *address, head *msgcodec.Head) bool {
 		return false
 	}
 	due := dueAt(head, wall)
-	return due != 0 && !wall.sooner(due, expires) && !am.forwardsExpired(a) && !mutant.On(mutant.ExpiresBeforeDue)
+	return due != 0 && !wall.sooner(due, expires) && !am.forwardsExpired(a)
 }

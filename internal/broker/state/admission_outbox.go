@@ -7,7 +7,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A relay deletes a row of its outbox once the broker has accepted the message. A topic would accept it without keeping
@@ -31,7 +30,7 @@ func (am *admission) checkOutboxSend(a *address, head *msgcodec.Head) *command.R
 	if !isFromOutbox(head) || isLiveOnly(head) {
 		return nil
 	}
-	if am.policies.rulesOf(a).liveOnly || (a.routed && mutant.On(mutant.AnyRouteKeepsEvents)) {
+	if am.policies.rulesOf(a).liveOnly {
 		return nil
 	}
 	for to := range am.addresses.destinations(a) {
@@ -45,5 +44,5 @@ func (am *admission) checkOutboxSend(a *address, head *msgcodec.Head) *command.R
 }
 
 func outlastsItsReaders(s *subscription) bool {
-	return (s.options.Durable || mutant.On(mutant.OutboxEventDropped)) && !s.deleting && !s.ending
+	return s.options.Durable && !s.deleting && !s.ending
 }

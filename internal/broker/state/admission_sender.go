@@ -3,7 +3,6 @@ package state
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file applies the policy setting stamp-sender. In an address that has it, a message's user-id is the user that
@@ -23,7 +22,7 @@ func (am *admission) readSent(in *incoming, a *address, payload []byte, user str
 // cluster may, so that an import keeps its senders. So may the broker itself, its bridges, and a node without logins.
 func (am *admission) hasFalseSender(a *address, head *msgcodec.Head, user string) bool {
 	if user == command.Anonymous || user == command.BridgePrincipal || !am.cluster.has(command.FalseSendersAreStamped) ||
-		!head.NamesOtherSender(user) || am.policies.rulesOf(a).trustsSenders || mutant.On(mutant.FalseSenderIsKept) {
+		!head.NamesOtherSender(user) || am.policies.rulesOf(a).trustsSenders {
 		return false
 	}
 	permit := am.access.permit(user, nil)

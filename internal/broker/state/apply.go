@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A log entry holds records, and a record holds commands. Each node numbers the records that it proposes. An epoch
@@ -224,12 +223,8 @@ func (m *Machine) applyRecord() error {
 // node for a missing one.
 func (m *Machine) inSequence() bool {
 	n := m.members.nodes[m.entry.record.Node]
-	former := n != nil && n.epoch != m.entry.record.Epoch
-	if n == nil || n.epoch == 0 || (former && !mutant.On(mutant.AnyEpoch)) {
+	if n == nil || n.epoch == 0 || n.epoch != m.entry.record.Epoch {
 		return false
-	}
-	if mutant.On(mutant.LastNumber) || former {
-		n.last = max(n.last, m.entry.record.Number-1)
 	}
 	switch {
 	case m.entry.record.Number > n.last+1:

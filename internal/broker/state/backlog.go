@@ -6,7 +6,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A subscription has three kinds of waiting message. An unread message is at or after the cursor of its priority. A
@@ -229,8 +228,7 @@ func (bl *backlog) firstWaiting(s *subscription) (seq uint64, ok bool) {
 	seq, ok = bl.firstReturned(s)
 	for at := range s.priorities {
 		if s.unreadIn(at) > 0 {
-			if cursor := s.priorities[at].cursor; !ok || seqnum.Order(cursor) < seqnum.Order(seq) ||
-				mutant.On(mutant.ReturnedLast) {
+			if cursor := s.priorities[at].cursor; !ok || seqnum.Order(cursor) < seqnum.Order(seq) {
 				seq, ok = cursor, true
 			}
 			break

@@ -11,7 +11,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Message groups. All messages with the same group-id (AMQP 1.0 section 3.2.4, or JMSXGroupID) go to one link, the
@@ -101,7 +100,7 @@ type waitHeap struct {
 // owner.
 func groupCodeOf(head *msgcodec.Head) uint32 {
 	id := head.GroupID()
-	if len(id) == 0 || mutant.On(mutant.GroupIgnored) {
+	if len(id) == 0 {
 		return 0
 	}
 	// The hash is at least 1, so that the code is never 0.

@@ -1,7 +1,5 @@
 package state
 
-import "github.com/oncemq/oncemq/internal/testing/mutant"
-
 // With on-dead-letter=hold, a grouped message that would become a dead letter is put on hold instead (rule C34 in
 // internal/rules.md). That is a back-off without a timer, which only an operator ends. The manual calls such a
 // message held, but here that word is for the deliveries of a link.
@@ -16,9 +14,7 @@ func (bl *backlog) hold(s *subscription, di uint32) {
 	msg := bl.store.messages.At(d.message)
 	d.flags |= deliveryDelayed
 	d.gen = s.purgeGen
-	if !mutant.On(mutant.HeldIsOvertaken) {
-		bl.lockGroup(s, di)
-	}
+	bl.lockGroup(s, di)
 	d.hold, d.retry, d.timed = onHold, false, false
 	s.ensureRetries().onHold.Add(msg.seq)
 	s.retries.failing.Add(msg.seq)
@@ -37,10 +33,6 @@ func (bl *backlog) release(s *subscription, di uint32) {
 	s.retries.onHold.Remove(bl.store.messages.At(d.message).seq)
 	d.flags &^= deliveryDelayed
 	d.hold, d.failures = released, 0
-	if mutant.On(mutant.ReleasedLosesItsPlace) {
-		bl.endHold(s, di)
-		bl.leaveGroup(s, di)
-	}
 	bl.noteHoldUp(s, d, 0)
 	bl.deliveries.mark(di)
 	bl.reinsert(s, di)

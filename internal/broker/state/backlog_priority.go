@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // priorityState is a subscription's position in the messages of one priority. An address numbers the messages of
@@ -41,7 +40,7 @@ func (s *subscription) priority(seq uint64) *priorityState {
 
 // ensurePriority returns the index of a priority in a.nextSeq, and adds the priority if it is new.
 func (bl *backlog) ensurePriority(a *address, priority uint8) int {
-	if (priority == seqnum.DefaultPriority && len(a.nextSeq) == 1) || mutant.On(mutant.PriorityIgnored) {
+	if priority == seqnum.DefaultPriority && len(a.nextSeq) == 1 {
 		return 0
 	}
 	first := seqnum.First(priority)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // After a failed delivery attempt, the retry schedule can make the message wait before it is delivered again. That
@@ -101,7 +100,7 @@ func (bl *backlog) noteHoldUp(s *subscription, d *delivery, ms int64) {
 // from another, which would need a record for each.
 func (bl *backlog) mayBeHeldUp(s *subscription, mi uint32) bool {
 	isHeldUp := bl.cluster.uptime/1000 < int64(s.heldUpUntil) || s.retries.countOnHold() > 0
-	return isHeldUp && bl.isOrdered(s, mi) && !mutant.On(mutant.FollowerExpires)
+	return isHeldUp && bl.isOrdered(s, mi)
 }
 
 func (bl *backlog) isOrdered(s *subscription, mi uint32) bool {
@@ -119,7 +118,7 @@ func (bl *backlog) shortenBackoff(s *subscription, di uint32, since int64) {
 	delay := bl.backoffDelay(s, d)
 	// A back-off that began after the change ends at most one delay from now, and must keep its length.
 	mayBeLater := !bl.cluster.wall.sooner(bl.cluster.wall.after(delay), until)
-	if mayBeLater && bl.cluster.has(command.SweepKeepsLaterBackOffs) && !mutant.On(mutant.SweepShortensBackOff) {
+	if mayBeLater && bl.cluster.has(command.SweepKeepsLaterBackOffs) {
 		return
 	}
 	if at := since - delay; bl.cluster.wall.sooner(at, until) {

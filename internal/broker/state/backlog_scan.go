@@ -6,7 +6,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file finds the next message for a link that has a selector. The link scans the messages of each priority in
@@ -182,9 +181,6 @@ func (l *link) hasUnscanned() bool {
 
 // offer evaluates a returned message for the links whose selectors have already scanned past it.
 func (bl *backlog) offer(s *subscription, seq uint64, mi uint32) {
-	if mutant.On(mutant.BackUnseen) {
-		return
-	}
 	bl.wakeLinks(s, mi)
 	for _, l := range s.filtered {
 		if l.filter.scan[s.address.priorityIndex(seq)] <= seq {

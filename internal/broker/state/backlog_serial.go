@@ -1,10 +1,6 @@
 package state
 
-import (
-	"math"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
+import "math"
 
 // Serial groups (rule C30 in internal/rules.md). With the policy groups=serial, no link owns a group. A delivery
 // locks its group instead, while a link holds it and during its back-off. A locked group has the owner lockedGroup,
@@ -92,8 +88,7 @@ func (bl *backlog) makeLocked(s *subscription, g *group) {
 func (bl *backlog) reviewLock(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
 	switch {
-	case bl.policies.serial(s.address) && !mutant.On(mutant.RetryIsOvertaken),
-		!bl.policies.serial(s.address) && bl.policies.rulesOf(s.address).keepsOrder && !mutant.On(mutant.StickyGroupGoesOn):
+	case bl.policies.groupsWait(s.address):
 		if d.death == 0 && !bl.store.expired(d.message) {
 			bl.lockGroup(s, di)
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A topic stores each message once, however many subscriptions it has. The message has a reference count: the
@@ -119,7 +118,7 @@ func (bl *backlog) unref(s *subscription, mi uint32) {
 	}
 	msg := bl.store.messages.At(mi)
 	s.releasedBytes += uint64(msg.size & sizeMask)
-	if *msg.refCount()--; *msg.refCount() > 0 && !mutant.On(mutant.OneForAll) {
+	if *msg.refCount()--; *msg.refCount() > 0 {
 		bl.skipIfAhead(s, mi)
 		return
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -227,11 +226,7 @@ func (bt *branchTable) forgetBranches(limit int) {
 	}
 }
 
-func (bt *branchTable) markBranch(b *branch) {
-	if !mutant.On(mutant.PreparedNotStored) {
-		markDirty(&bt.dirty.branches, b, &b.persistence)
-	}
-}
+func (bt *branchTable) markBranch(b *branch) { markDirty(&bt.dirty.branches, b, &b.persistence) }
 
 func (bt *branchTable) flushBranches() {
 	for _, b := range bt.dirty.branches {

@@ -8,7 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -190,7 +189,7 @@ func (ct *crontab) unlink(j *cronJob) {
 
 // list adds a schedule to the lists that depend on its status, and unlist takes it out of them.
 func (ct *crontab) list(j *cronJob) {
-	if !j.Paused || mutant.On(mutant.PausedScheduleRuns) {
+	if !j.Paused {
 		ct.listOf(j).Add(j.wake())
 	}
 	if j.Cause() != "" {

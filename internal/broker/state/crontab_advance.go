@@ -1,9 +1,6 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // A failed send is tried again after as long as the failure has lasted, within these limits in ms.
 const (
@@ -17,7 +14,7 @@ func (ct *crontab) advance(j *cronJob, to command.ScheduleProgress, sent bool, f
 	ct.update(j, func() {
 		j.ScheduleProgress = to
 		j.retryAt = 0
-		if sent || (failure != "" && mutant.On(mutant.RefusedRunSkipped)) {
+		if sent {
 			j.Unsent = 0
 		}
 		if j.Unsent == 0 {

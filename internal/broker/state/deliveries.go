@@ -5,7 +5,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // mi and di are the slab indexes of a message and of a delivery, and 0 means none. A purge hides a subscription's
@@ -219,13 +218,7 @@ func (dl *deliveryTable) held(l *link, ref command.DeliveryRef) uint32 {
 		return 0
 	}
 	if d := dl.records.At(di); d.link != l.slot || d.attempt != ref.Attempt {
-		if d.link == 0 || !mutant.On(mutant.AnyAttempt) {
-			return 0
-		}
-		// Only a mutant build gets here: this is a deliberate bug that the tests must detect.
-		dl.unchain(dl.links.bySlot[d.link], di)
-		dl.chain(l, di)
-		d.announced = 0
+		return 0
 	}
 	return di
 }

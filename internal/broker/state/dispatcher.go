@@ -8,7 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one subscription. A
@@ -153,9 +152,6 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	l.noteReturn(d, mode)
 	dp.unassign(l, di)
 	dp.entry.steps++
-	if mutant.On(mutant.ReturnIsRecorded) {
-		dp.history.record(s, d.message, forward.Consumed, "")
-	}
 	dp.countAttempt(d, mode)
 	d.timed = mode.delay > 0
 	if mode.failure {

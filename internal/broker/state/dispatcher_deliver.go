@@ -6,7 +6,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file dispatches waiting messages to the links that have credit, which are called ready. A restricted message
@@ -207,7 +206,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 // balances reports whether the link that holds the fewest deliveries goes first; see links_load.go.
 func (dp *dispatcher) balances(s *subscription) bool {
 	hasSerialGroups := s.groups != nil && dp.policies.serial(s.address) && dp.cluster.has(command.LightestLinkFirst)
-	return (hasSerialGroups || dp.policies.limitsInFlight(s.address)) && !mutant.On(mutant.LinksTakeTurns)
+	return hasSerialGroups || dp.policies.limitsInFlight(s.address)
 }
 
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.

@@ -3,7 +3,6 @@ package state
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Due retries take turns in the order in which they came due (rule C30 in internal/rules.md). In the order of the
@@ -19,7 +18,7 @@ func (dp *dispatcher) joinLine(d *delivery) {
 // hasRivals reports whether the message seq is a due retry that may have to let another one go first.
 func (dp *dispatcher) hasRivals(s *subscription, seq uint64) bool {
 	return s.retries.countDue() > 1 && s.retries.isDue(seq) && dp.policies.sharesTime(s) &&
-		dp.cluster.has(command.RetriesTakeTurns) && !mutant.On(mutant.RetriesInQueueOrder)
+		dp.cluster.has(command.RetriesTakeTurns)
 }
 
 // chooseBeside returns the next message for l, whose first one in the order of the queue is retry. attempt is its

@@ -1,9 +1,5 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
-
 // By default, and under groups=serial or retry-for, due retries get a quarter of the consumers' time while other
 // messages wait (rule C30 in internal/rules.md). Those others are called first attempts here, although some have
 // been returned. dispatcher_line.go decides which retry goes.
@@ -36,16 +32,13 @@ func (dp *dispatcher) retryYields(s *subscription, seq uint64) bool {
 	if s.groups != nil && dp.backlog.groupsFillMemory(uint64(s.haltedGroups())+s.retries.countDue()) {
 		return false
 	}
-	return s.retries.share != retryShare{} || mutant.On(mutant.RetriesGoLast)
+	return s.retries.share != retryShare{}
 }
 
 // passesOver reports whether l gets nothing until it has finished a retry. If that fails, a JMS client returns all that
 // it has prefetched, and has no credit for a moment. A first attempt could then move from behind one failing retry to
 // behind another for ever. So one that has bounced waits for a link that is not at work on a retry.
 func (dp *dispatcher) passesOver(s *subscription, l *link) bool {
-	if mutant.On(mutant.BouncesForEver) {
-		return false
-	}
 	return dp.policies.holdsForBounced(s) && len(s.links) > 1 && l.first != 0 &&
 		dp.deliveries.records.At(l.first).retry && dp.isInOrder(l)
 }
@@ -103,7 +96,7 @@ func (dp *dispatcher) endWork(l *link, di uint32) {
 	}
 	took := uint64(min(max(dp.workClock()-d.began, 1), maxCharge))
 	d.began = 0
-	if l.sub.unreachable() || mutant.On(mutant.RetryTimeIsFree) {
+	if l.sub.unreachable() {
 		return
 	}
 	owed := &l.sub.ensureRetries().share

@@ -10,7 +10,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/slab"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -342,10 +341,7 @@ func (dt *duplicateTable) flushDuplicates() {
 		for i, number := w.firstUnwritten, max(w.from, w.writtenTo); i != 0; number++ {
 			x := dt.ids.At(i)
 			dt.writer.valueBuf = append(putInt(dt.writer.valueBuf[:0], x.at), x.hash[:]...)
-			if mutant.On(mutant.DuplicateForgotten) {
-				dt.writer.valueBuf[len(dt.writer.valueBuf)-1]++
-			}
-			if x.body != anyBody && !mutant.On(mutant.BodyHashForgotten) {
+			if x.body != anyBody {
 				dt.writer.valueBuf = binary.BigEndian.AppendUint64(dt.writer.valueBuf, uint64(x.body))
 			}
 			dt.writer.keyBuf = keys.AppendNumbered(dt.writer.keyBuf[:0], dt.writer.group, keys.DuplicateID, w.id, number)

@@ -1,9 +1,6 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // This file shares the memory for duplicate IDs among the addresses. A window holds the IDs of one address.
 
@@ -19,7 +16,7 @@ const (
 
 // limitOf returns the most IDs that an address with those rules remembers.
 func (dt *duplicateTable) limitOf(r *rules) uint64 {
-	if r.explicitDuplicates || !dt.cluster.has(command.IDsFillMemory) || mutant.On(mutant.DefaultLimitsIDs) {
+	if r.explicitDuplicates || !dt.cluster.has(command.IDsFillMemory) {
 		return r.duplicates
 	}
 	return NoIDLimit
@@ -33,7 +30,7 @@ func (w *duplicateWindow) evictionRank() int64 {
 	if w.count() <= quietIDs {
 		rank += 2 * class
 	}
-	if w.explicit && !mutant.On(mutant.ExplicitLimitUnprotected) {
+	if w.explicit {
 		rank += class
 	}
 	return rank
@@ -63,7 +60,7 @@ func (dt *duplicateTable) evictIDs(n int) {
 		dt.forgetOld(dt.due.Items[0], n)
 		return
 	}
-	if len(dt.byName) > dt.maxWindows || !dt.cluster.has(command.IDsFillMemory) || mutant.On(mutant.QuietAddressForgets) {
+	if len(dt.byName) > dt.maxWindows || !dt.cluster.has(command.IDsFillMemory) {
 		dt.evictFrom(dt.idle.Items[0], n)
 		return
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // An application can give a message a duplicate ID in its application properties (rule C9 in
@@ -114,12 +113,12 @@ func (dt *duplicateTable) lookUp(x *sentID) checkedID {
 		return checkedID{}
 	}
 	id := checkedID{present: true, hash: x.hash, body: x.body}
-	id.known = dt.remembers(id.hash, x.rules) && !mutant.On(mutant.DuplicateStored)
+	id.known = dt.remembers(id.hash, x.rules)
 	if _, isText := x.value.Text(); !isText && !id.known && dt.cluster.has(command.CanonicalDuplicateIDs) {
 		// From feature level 3 on, an integer is the same ID in every encoded width, so its canonical form is
 		// hashed. The lookup above is still needed for IDs that were stored below that level.
 		id.hash = hashDuplicateID(x.address, false, x.value.AppendCanonical(nil))
-		id.known = dt.remembers(id.hash, x.rules) && !mutant.On(mutant.DuplicateStored)
+		id.known = dt.remembers(id.hash, x.rules)
 	}
 	if id.known {
 		first := dt.find(id.hash).body

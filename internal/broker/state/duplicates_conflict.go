@@ -5,7 +5,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/bodyhash"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A conflict is a message with a remembered duplicate ID and another body. It may be new work under a reused ID, or a
@@ -24,7 +23,7 @@ const (
 
 // hashBody takes the part of a message that follows its head.
 func (dt *duplicateTable) hashBody(body []byte) bodyHash {
-	if !dt.cluster.has(command.BodiesAreCompared) || mutant.On(mutant.OtherBodySkipped) {
+	if !dt.cluster.has(command.BodiesAreCompared) {
 		return anyBody
 	}
 	return bodyHash(bodyhash.Of(body) | 1<<63)
@@ -41,8 +40,7 @@ func (dt *duplicateTable) checkConflict(id checkedID) checkedID {
 	id.body = conflictBody
 	id.returns = false // the conflict must be remembered, even if its ID came back with the transaction
 	x := dt.find(id.hash)
-	id.known = x != nil && dt.cluster.wall.steady()-x.at < dt.windows[x.window].retention &&
-		!mutant.On(mutant.OtherBodyDiesAgain)
+	id.known = x != nil && dt.cluster.wall.steady()-x.at < dt.windows[x.window].retention
 	return id
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A consumer link of a resumable session can outlive its connection. It is then detached, and keeps its deliveries
@@ -97,9 +96,6 @@ func (ep *endpoints) resolveUnsettled(l *link, c *command.LinkOpen) []command.Re
 	all := make([]command.Resumed, 0, len(c.Unsettled))
 	for _, u := range c.Unsettled {
 		r := command.Resumed{Unsettled: u, State: command.WasLost}
-		if mutant.On(mutant.AbsentAccepted) {
-			r.State = command.WasAccepted
-		}
 		if di := ep.deliveries.held(l, u.Ref); di != 0 && u.Incarnation == l.sub.address.inc {
 			r.State = command.StillHeld
 			d := ep.deliveries.records.At(di)
@@ -251,7 +247,7 @@ func (ep *endpoints) detachLink(l *link, rule endRule) {
 // them according to rule.
 func (ep *endpoints) endLink(l *link, rule endRule) {
 	if l.bridge != nil {
-		if l.bridge.numbered && !mutant.On(mutant.BridgeReturnsHeld) {
+		if l.bridge.numbered {
 			ep.parkLink(l)
 			return
 		}
@@ -289,9 +285,7 @@ func (ep *endpoints) changeWithdraw(c *command.Withdraw, p *plan) {
 	if l := p.link; l != nil {
 		ep.links.setCredit(l, 0, 0)
 		ep.dispatcher.returnUnwritten(l, c.Unwritten)
-		if !mutant.On(mutant.WithdrawPartly) {
-			ep.dispatcher.returnUnreceived(l, c.Received)
-		}
+		ep.dispatcher.returnUnreceived(l, c.Received)
 	}
 	e := ep.entry.emit(p.conn, command.EffectWithdrawn)
 	e.Link, e.Request = c.Link, c.Request

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file lets a run of a bridge claim an end (internal/bridge/README.md). A run claims the target first, which
@@ -97,8 +96,7 @@ func (ep *endpoints) checkClaimant(c *command.BridgeClaim, key claimKey) *comman
 	case key.principal == command.BridgePrincipal &&
 		(own == nil || own.generation != c.Generation || !ep.bridges.stateOf(own).Active()):
 		return refusal(command.CondStolen, "the bridge has been stopped or changed")
-	case k != nil && cmp.Or(cmp.Compare(c.Generation, k.generation), cmp.Compare(c.Run, k.run)) <= 0 &&
-		!mutant.On(mutant.BridgeUnfenced):
+	case k != nil && cmp.Or(cmp.Compare(c.Generation, k.generation), cmp.Compare(c.Run, k.run)) <= 0:
 		return refusal(command.CondStolen, "a later run of bridge %q has claimed this end", c.Name)
 	case ep.bridges.claims[key] == nil &&
 		(ep.entry.position > maxIDPosition || ep.countClaims(key.principal) >= maxClaims):
@@ -123,7 +121,6 @@ func (ep *endpoints) countClaims(principal string) (n int) {
 // checkAgreement refuses a claim if going on could skip a message. k is the claim of the same generation, or nil.
 func (ep *endpoints) checkAgreement(c *command.BridgeClaim, k *bridgeClaim) *command.Refusal {
 	switch l := ep.claimedLink(k); {
-	case mutant.On(mutant.BridgeIgnoresRestore):
 	case k != nil && k.timeline != ep.cluster.timeline:
 		return refusal(command.CondDiverged,
 			"its cluster was restored or recovered by force, so messages may be missing or may cross again")
@@ -224,9 +221,6 @@ func (ep *endpoints) releaseClaim(k *bridgeClaim, crossed uint64) {
 	if l.conn != nil && !l.ended {
 		e := ep.entry.emit(l.conn, command.EffectLinkEnded)
 		e.Link, e.Refusal = l.number, refusal(command.CondStolen, "this run of the bridge is over")
-	}
-	if mutant.On(mutant.BridgeConsumesAll) && crossed != 0 {
-		crossed = l.dispatched
 	}
 	for l.first != 0 && ep.deliveries.records.At(l.first).order <= crossed {
 		ep.dispatcher.settle(l, l.first, &command.Disposition{Outcome: command.Accepted})

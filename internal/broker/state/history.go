@@ -7,7 +7,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // With the policy setting history, a message that leaves a subscription is added to the history of its address
@@ -79,7 +78,7 @@ func (hs *historian) beginCommit(by clientKey, clientName string, tx command.TxI
 
 // endSettlement returns the commit that the transaction's sends must name, or 0 if no record could lead to them.
 func (hs *historian) endSettlement() (sentBy uint64) {
-	if hs.cause.recorded && !mutant.On(mutant.SendsUnlinked) {
+	if hs.cause.recorded {
 		sentBy = hs.cause.commit
 	}
 	hs.cause = settlement{}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // An epoch is one period in which a node takes part in the cluster; its connections end with it. A timeline is the
@@ -187,9 +186,7 @@ func sortedKeys[K ordered, V any](in map[K]V) []K {
 	for k := range in {
 		keys = append(keys, k)
 	}
-	if !mutant.On(mutant.MapOrder) {
-		slices.Sort(keys)
-	}
+	slices.Sort(keys)
 	return keys
 }
 

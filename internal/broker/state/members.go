@@ -7,7 +7,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -404,7 +403,7 @@ func (x *member) encode(dst []byte) []byte {
 
 func (mb *membership) flushMembers() {
 	d := &mb.dirty
-	if d.configuration && (!mutant.On(mutant.ChangeNotStored) || mb.entry.index < 10) {
+	if d.configuration {
 		mb.writer.valueBuf = AppendConfiguration(mb.writer.valueBuf[:0], &mb.configuration)
 		mb.writer.put(mb.writer.key(keys.Configuration), mb.writer.valueBuf)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -71,9 +70,7 @@ func (mb *membership) endEpoch(n *node) {
 		return
 	}
 	for _, c := range mb.clients.byNode.AppendTo(nil, n.id) {
-		if !mutant.On(mutant.ConnOutlivesEpoch) {
-			mb.sessions.endConn(c, endNodeLost)
-		}
+		mb.sessions.endConn(c, endNodeLost)
 	}
 	mb.dropParts(n)
 	n.epoch, n.last = 0, 0
@@ -187,9 +184,7 @@ func (mb *membership) startTimeline(c *command.ClusterInit) {
 	mb.cluster.setIdentity(c)
 	mb.dirty.cluster = true
 	mb.resetMembers(c.Voters, keep)
-	if !mutant.On(mutant.SessionsOutliveTimeline) {
-		mb.sessions.retireSessions()
-	}
+	mb.sessions.retireSessions()
 }
 
 // liveNodes returns the nodes that have an epoch, in ascending order.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // CheckSchedule returns a refusal if s is invalid regardless of the state, and otherwise nil. It does not read the
@@ -107,12 +106,12 @@ func (op *operator) changeSchedule(c *command.ScheduleChange, p *plan) command.E
 func (op *operator) checkRun(j *cronJob, message []byte, p *plan) *command.Refusal {
 	a := op.addresses.byName[j.To]
 	switch {
-	case j.Suspended && !mutant.On(mutant.SuspendedScheduleRuns):
+	case j.Suspended:
 		return refusal(command.CondUnauthorized, "%s", j.suspension())
 	case a == nil:
 		return refusal(command.CondNotFound, "there is no queue or topic %+q", j.To)
 	case !op.addresses.wanted(a, sent{message: message, user: j.Owner}, &clientKey{}) &&
-		!op.policies.rulesOf(a).liveOnly && !mutant.On(mutant.UnreadRunDropped):
+		!op.policies.rulesOf(a).liveOnly:
 		return refusal(command.CondPrecondition, "the message would reach no subscription through %+q", j.To)
 	}
 	return op.checkPublish(&command.Publish{Address: j.To, Message: message, User: j.Owner}, p)
@@ -130,9 +129,9 @@ func (op *operator) run(j *cronJob, message []byte, p *plan) {
 func (op *operator) checkScheduleAdvance(c *command.ScheduleAdvance, p *plan) checkResult {
 	j := op.crontab.byName[c.Name]
 	switch {
-	case j == nil, j.Revision != c.Revision && !mutant.On(mutant.StaleRunSent):
+	case j == nil, j.Revision != c.Revision:
 		return ignore
-	case c.Progress.Through > max(j.Through, op.cluster.wall.now) && !mutant.On(mutant.RunsByLeadersClock):
+	case c.Progress.Through > max(j.Through, op.cluster.wall.now):
 		return ignore // the time has been set back
 	case op.entry.position > 1 && (op.entry.steps > op.entry.maxSteps || op.entry.memory.hasUsedShare()):
 		return ignore

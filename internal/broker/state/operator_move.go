@@ -5,7 +5,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file executes the Move command, with which an operator moves, copies (Keep) or removes (empty To) messages
@@ -95,7 +94,7 @@ func (op *operator) changeMove(c *command.Move, p *plan) {
 		}
 		moved.Kept++
 		op.duplicates.rememberID(done.to, id)
-		if !c.Keep && !mutant.On(mutant.MovedStays) {
+		if !c.Keep {
 			op.history.beginSettlement(clientKey{principal: c.User}, "")
 			op.history.record(a.queue, mi, reason, c.To)
 			op.history.endSettlement()

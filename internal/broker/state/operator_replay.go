@@ -6,7 +6,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file executes the commands of a replay. mi is the slab index of a record in the history, and 0 means none.
@@ -163,7 +162,7 @@ func (op *operator) replayRecord(r *storedReplay, h *address, seq uint64, p *pla
 	}
 	record := op.store.recordOf(mi)
 	origin := originOf(r.Source, &record, op.store.overlays[mi])
-	if origin.Compare(r.Last) <= 0 && !mutant.On(mutant.ReplayStepRepeats) {
+	if origin.Compare(r.Last) <= 0 {
 		return nil
 	}
 	to := p.address

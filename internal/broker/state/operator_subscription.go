@@ -1,9 +1,6 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // This file executes the command SubscriptionTransfer, which hands a durable subscription to another user.
 
@@ -23,7 +20,7 @@ func (op *operator) checkSubscriptionTransfer(c *command.SubscriptionTransfer, p
 		return nil
 	case s.key.principal == command.BridgePrincipal:
 		return refusal(command.CondNotAllowed, "subscription %q belongs to a bridge", s.fullName())
-	case own != nil && !mutant.On(mutant.TransferHidesOwn):
+	case own != nil:
 		return refusal(command.CondPrecondition, "user %s has a subscription %q of its own: let its readers empty that "+
 			"one, and delete it first (oncemq sub rm); messages that are in both will come twice", c.User, own.fullName())
 	case s.attached() > 0:

@@ -10,7 +10,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/pattern"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -364,7 +363,7 @@ func (pt *policyTable) evicts(a *address) bool {
 
 // exclusive reports whether only one link at a time gets the messages of s (command.Exclusive).
 func (pt *policyTable) exclusive(s *subscription) bool {
-	return len(pt.list) > 0 && pt.rulesOf(s.address).exclusive && !mutant.On(mutant.ExclusiveIgnored)
+	return len(pt.list) > 0 && pt.rulesOf(s.address).exclusive
 }
 
 // limitsInFlight reports whether a has the setting max-in-flight.
@@ -374,8 +373,7 @@ func (pt *policyTable) limitsInFlight(a *address) bool {
 
 // atInFlightLimit reports whether max-in-flight keeps s from delivering another message (C34).
 func (pt *policyTable) atInFlightLimit(s *subscription) bool {
-	return pt.limitsInFlight(s.address) && s.inFlight >= uint64(pt.rulesOf(s.address).maxInFlight) &&
-		!mutant.On(mutant.InFlightUnlimited)
+	return pt.limitsInFlight(s.address) && s.inFlight >= uint64(pt.rulesOf(s.address).maxInFlight)
 }
 
 // serial reports whether a has the setting groups=serial, or one that implies it.

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The setting retry-for stands for values of the settings in command.RetrySettings. They count as part of its policy.
@@ -41,8 +40,7 @@ func (pt *policyTable) completeRetries(r *rules, applying []*policy) {
 // namesRetries reports whether values has a setting that replaces the default schedule.
 func namesRetries(values []command.PolicyValue) bool {
 	return slices.ContainsFunc(values, func(v command.PolicyValue) bool {
-		return v.Setting == command.RetryFor || v.Setting == command.MaxFailures || v.Setting == command.RedeliveryDelay ||
-			(mutant.On(mutant.AnySettingEndsDefault) && slices.Contains(command.RetrySettings, v.Setting))
+		return v.Setting == command.RetryFor || v.Setting == command.MaxFailures || v.Setting == command.RedeliveryDelay
 	})
 }
 
@@ -55,9 +53,7 @@ func (r *rules) setDefaultSchedule(values []command.PolicyValue) {
 		}
 	}
 	r.redelivery.atOnce = redeliveryLimit - 1
-	if !mutant.On(mutant.TenAttemptsOnly) {
-		r.maxFailures = r.redelivery.atOnce + r.redelivery.attemptsIn(defaultRetryTime)
-	}
+	r.maxFailures = r.redelivery.atOnce + r.redelivery.attemptsIn(defaultRetryTime)
 }
 
 func (r *rules) hasDefaultSchedule() bool { return r.redelivery.atOnce > 0 }
@@ -67,8 +63,7 @@ func (pt *policyTable) groupsWait(a *address) bool { return pt.serial(a) || pt.r
 
 // awaitsRetry reports whether s delivers nothing, because it is exclusive and a failed message is in back-off.
 func (pt *policyTable) awaitsRetry(s *subscription) bool {
-	return s.retries != nil && s.retries.afterFailure.Len() > 0 && pt.exclusive(s) && pt.rulesOf(s.address).keepsOrder &&
-		!mutant.On(mutant.ExclusiveGoesOn)
+	return s.retries != nil && s.retries.afterFailure.Len() > 0 && pt.exclusive(s) && pt.rulesOf(s.address).keepsOrder
 }
 
 // sharesTime reports whether s limits the time of its retries; see dispatcher_share.go.

@@ -6,7 +6,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // sent is a message as a user has sent it.
@@ -60,7 +59,7 @@ func (rt *routeTable) enter(way *routing, at routeArrival) {
 	}
 	beforeCopies := len(way.arrivals)
 	for _, rank := range s.ranks {
-		if rt.offer(way, rank.moves, at) && !mutant.On(mutant.RouteLeavesMoved) {
+		if rt.offer(way, rank.moves, at) {
 			return
 		}
 		rt.offer(way, rank.copies, at)

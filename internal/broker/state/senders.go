@@ -7,7 +7,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -255,10 +254,6 @@ func (sn *senderTable) markSender(s *sender) { markDirty(&sn.dirty.senders, s, &
 func (sn *senderTable) flushStreams() {
 	d := &sn.dirty
 	for _, s := range d.streams {
-		if mutant.On(mutant.StreamNotStored) && s.stored && !s.gone {
-			s.marked = false
-			continue
-		}
 		sn.writer.write(&s.persistence, sn.writer.idKey(keys.Stream, s.id), s.encode)
 	}
 	for _, r := range d.refusals {

@@ -8,7 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -106,7 +105,7 @@ func (sn *senderTable) resent(c *command.Send, p *plan) bool {
 	}
 	sum := sha256.Sum256(id)
 	p.attachment, p.idHash = a, idHash(sum[:])
-	return a.window.has(p.idHash, a.id) && !mutant.On(mutant.ResendStored)
+	return a.window.has(p.idHash, a.id)
 }
 
 // remember adds a message's ID to its link's window, if the link has one. It must be called in the log entry

@@ -1,9 +1,6 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
+import "github.com/oncemq/oncemq/internal/broker/command"
 
 // This file executes a send outside a transaction. A command's check step only reads, and leaves its findings in
 // the plan p for the change step, which cannot fail. On a numbered link, the client numbers its sends (c.Number),
@@ -31,7 +28,7 @@ func (sn *senderTable) checkSend(c *command.Send, p *plan) checkResult {
 		if p.sender == nil || p.sender.stream == nil {
 			return p.refuse(refusal(command.CondIllegalState, "a numbered send on link %d, which isn't a numbered link", c.Link))
 		}
-		if c.Number <= p.sender.stream.last && !mutant.On(mutant.NumberRepeats) {
+		if c.Number <= p.sender.stream.last {
 			p.repeat = true
 			return proceed
 		}
@@ -95,7 +92,7 @@ func (sn *senderTable) checkStep(c *command.Send, from *conn) *command.Refusal {
 	switch k := sn.bridges.targets[from.id]; {
 	case k == nil:
 		return refusal(command.CondStolen, "this run of the bridge is over")
-	case c.Step.After != k.last && !mutant.On(mutant.BridgeOvertakes):
+	case c.Step.After != k.last:
 		return refusal(command.CondIllegalState, "an earlier message of the bridge has not been stored")
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A session here is not an AMQP session. It is OncemQ's record of a client's work that outlives a connection. After
@@ -389,7 +388,7 @@ func (ss *sessionTable) checkSessionLimit(c *conn) *command.Refusal {
 // expireSessions handles the grace and retention periods that have run out. It stops when the log entry's work
 // count, entry.steps, reaches limit.
 func (ss *sessionTable) expireSessions(limit int) {
-	for ss.grace.Next() <= ss.cluster.uptime && ss.entry.steps < limit && !mutant.On(mutant.GraceForever) {
+	for ss.grace.Next() <= ss.cluster.uptime && ss.entry.steps < limit {
 		ss.entry.steps++
 		ss.endGrace(ss.grace.Items[0])
 	}
@@ -422,7 +421,7 @@ func (ss *sessionTable) flushSessions() {
 	}
 	for _, o := range d.outcomes {
 		at, found := o.session.findOutcome(o.number)
-		if !found || o.session.gone || mutant.On(mutant.OutcomeNotStored) {
+		if !found || o.session.gone {
 			continue
 		}
 		r := &o.session.outcomes[at]

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file opens and ends connections. A connection's gateway node is the node that accepted it. A client is a
@@ -106,7 +105,7 @@ func (ss *sessionTable) changeConnOpen(c *command.ConnOpen, _ *plan) {
 // internal/rules.md).
 func (ss *sessionTable) supersede(cl *client, nonce [16]byte) {
 	for _, old := range slices.Clone(cl.conns) {
-		if old.nonce == nonce && !mutant.On(mutant.FormerConnLives) {
+		if old.nonce == nonce {
 			ss.forceClose(old, refusal(command.CondForced, "the client has opened a newer connection"))
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file lets a client learn a transaction's outcome after a failover. A transaction's ID is its session's ID
@@ -64,8 +63,7 @@ const (
 func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 	id := tx.Session()
 	s := ss.byID[id]
-	otherTimeline := id.Timeline() != ss.cluster.timeline && !mutant.On(mutant.SessionsOutliveTimeline)
-	if s == nil || otherTimeline || id.Group() != ss.writer.group {
+	if s == nil || id.Timeline() != ss.cluster.timeline || id.Group() != ss.writer.group {
 		return txExpired
 	}
 	if p.conn != nil && !p.anyUser && s.principal != p.conn.client.key.principal {
@@ -78,7 +76,7 @@ func (ss *sessionTable) statusOf(tx command.TxID, p *plan) txStatus {
 		return txRefused
 	}
 	p.session = s
-	if at, found := s.findOutcome(n); found && !mutant.On(mutant.OutcomeLookup) {
+	if at, found := s.findOutcome(n); found {
 		p.outcome = s.outcomes[at]
 		return txDecided
 	}
@@ -146,13 +144,8 @@ func (ss *sessionTable) decide(s *session, n uint64, outcome command.TxOutcome, 
 		}
 	}
 	at, found := s.findOutcome(n)
-	switch {
-	case found && mutant.On(mutant.OutcomeLookup):
-		return s.outcomes[at]
-	case found:
+	if found {
 		panic("state: a transaction is decided twice")
-	case mutant.On(mutant.OutcomeUndecided) && reason == command.ReasonResolved:
-		return r
 	}
 	s.outcomes = slices.Insert(s.outcomes, at, r)
 	ss.totals.recordBytes += s.outcomeBytes(&r)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -81,7 +80,7 @@ func (st *messageStore) pageOutMessage(ch *chunk, mi uint32) {
 	ch.pagedWeight += uint64(msg.weight)
 	st.usage.messages -= uint64(msg.weight)
 	st.usage.paged += uint64(msg.weight)
-	if msg.timer != 0 && st.timers.At(msg.timer).heapIndex != 0 && !mutant.On(mutant.PagedNeverExpires) {
+	if msg.timer != 0 && st.timers.At(msg.timer).heapIndex != 0 {
 		st.wakeAt(msg.chunk, 0, msg.seq, st.timers.At(msg.timer).at)
 	}
 	st.forgetTimer(msg)

@@ -6,7 +6,6 @@ import (
 
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A message's head consists of the sections before its body (AMQP 1.0 section 3.2). Every decision about a
@@ -159,7 +158,7 @@ func (st *messageStore) matches(f *selector.Selector, mi, count uint32) bool {
 		record := st.recordOf(mi)
 		overlay = record.Overlay(overlay)
 	}
-	return mutant.On(mutant.AnythingFits) || f.Match(&selector.Message{
+	return f.Match(&selector.Message{
 		Header: s.Header, MessageAnnotations: s.MessageAnnotations,
 		Properties: s.Properties, ApplicationProperties: s.ApplicationProperties,
 		DeliveryCount: count, Overlay: overlay,

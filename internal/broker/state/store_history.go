@@ -1,9 +1,6 @@
 package state
 
-import (
-	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
+import "github.com/oncemq/oncemq/internal/message/forward"
 
 // This file reads the records of histories (history.go), and counts their memory apart from that of other messages.
 // mi is the slab index of a message or a record, and a chunk is a block of 64 consecutive sequence numbers.
@@ -47,9 +44,6 @@ type bodyCounts []map[bodyChunk]uint64
 
 // in returns a bit for each body of a chunk whose count is not 0.
 func (c bodyCounts) in(at bodyChunk) (bodies uint64) {
-	if mutant.On(mutant.RecordLosesBody) {
-		return 0
-	}
 	for _, digit := range c {
 		bodies |= digit[at]
 	}

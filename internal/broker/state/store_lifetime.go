@@ -7,7 +7,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -52,7 +51,7 @@ func (l lifetime) after(ttl uint64) int64 {
 // it leaves out the sender's delay, which could otherwise outlast it, so that nobody would ever get the message.
 func (st *messageStore) policyStart(a *address, since, due int64) int64 {
 	if due != 0 && st.cluster.wall.sooner(since, due) && st.policies.rulesOf(a).expiryAddress == "" &&
-		st.cluster.has(command.PolicyTTLFollowsDelay) && !mutant.On(mutant.PolicyTTLIncludesDelay) {
+		st.cluster.has(command.PolicyTTLFollowsDelay) {
 		return due
 	}
 	return since

@@ -8,7 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -75,7 +74,7 @@ func (sb *subscriptionTable) checkSubscribe(c *command.LinkOpen, p *plan) *comma
 		p.subscription = s
 		return nil
 	}
-	if s.declared && !mutant.On(mutant.ReaderReplacesDeclared) {
+	if s.declared {
 		return cmp.Or(sb.access.checkUnsubscribe(p.conn, s),
 			s.refuseOtherReader(command.CondNotAllowed, c.Address, *options, c.FilterText))
 	}

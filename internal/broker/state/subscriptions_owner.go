@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // This file has the rules that keep a reader from wiping or stranding the messages of a durable subscription.
@@ -25,7 +24,7 @@ func (sb *subscriptionTable) declare(s *subscription) {
 // checkClientMayDelete refuses to let a client delete a declared subscription. The refusal names the selector, because
 // Artemis's client deletes a subscription in order to change that.
 func (s *subscription) checkClientMayDelete() *command.Refusal {
-	if !s.declared || mutant.On(mutant.ClientDeletesDeclared) {
+	if !s.declared {
 		return nil
 	}
 	return refusal(command.CondNotAllowed, "an operator has declared subscription %q with %s, so a client cannot delete "+
@@ -70,7 +69,7 @@ func (s *subscription) namesakeKey() namesakeKey {
 // checkNoNamesake refuses to create a durable subscription that another user has. topic is nil if it is new. The
 // refusal tells nothing about that user or its subscription.
 func (sb *subscriptionTable) checkNoNamesake(topic *address, key subscriptionKey) *command.Refusal {
-	if !key.durable || !sb.cluster.has(command.NamesakesAreRefused) || mutant.On(mutant.NewLoginGetsATwin) {
+	if !key.durable || !sb.cluster.has(command.NamesakesAreRefused) {
 		return nil
 	}
 	names := []namesakeKey{{topic, key.container, key.name}}

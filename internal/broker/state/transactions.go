@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A command runs in two steps. Its check method only reads, and leaves its findings in the plan p. Its change
@@ -79,7 +78,7 @@ func (tr *transactions) checkIdentified(tx command.TxID, named bool, known *comm
 func (tr *transactions) checkOperations(c *command.Commit, p *plan) string {
 	// Operations is the client's count, or -1 if it gave none. Counted is what its node received. They differ if
 	// operations were lost, as when a commit is repeated on a node that never saw them.
-	if c.Operations >= 0 && c.Operations != int64(c.Counted) && !mutant.On(mutant.OperationCount) {
+	if c.Operations >= 0 && c.Operations != int64(c.Counted) {
 		return command.ReasonIncomplete
 	}
 	if len(c.Sends)+len(c.Settles) > command.TxOperationLimit(tr.cluster.level.number) {
@@ -248,9 +247,6 @@ func (tr *transactions) applyOperations(c *command.Commit, p *plan) {
 	}
 	commit := tr.history.endSettlement()
 	for i := range c.Sends {
-		if mutant.On(mutant.HalfCommit) && i > 0 && i == len(c.Sends)-1 {
-			break
-		}
 		if p.ids[i].known {
 			tr.addresses.countSkipped(p.ids[i], c.Sends[i].Address)
 			tr.entry.steps++
@@ -285,7 +281,7 @@ func (tr *transactions) rollBackSettles(
 		di := tr.deliveries.held(l, s.Ref)
 		tr.entry.steps++
 		switch {
-		case di == 0, mutant.On(mutant.RollbackKeeps):
+		case di == 0:
 		case s.Settled || l.ended:
 			tr.dispatcher.returnDelivery(l, di, mode)
 		case first:

@@ -8,7 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Two-phase commit. Prepare runs all the checks of a commit and then promises that the commit will succeed (rule
@@ -200,7 +199,7 @@ func (tr *transactions) changeBranch(c *command.Branch, p *plan) {
 	case b.outcome == command.TxPrepared && !tr.branches.reserveSteps(b.steps()):
 		e.Pending = true
 	default:
-		if b.outcome == command.TxPrepared || mutant.On(mutant.SecondDecision) {
+		if b.outcome == command.TxPrepared {
 			tr.admission.charge(&p.footprint)
 			tr.decideBranch(b, c.Action, p.conn == nil)
 		}

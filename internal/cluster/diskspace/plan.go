@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -71,10 +69,6 @@ func NewPlan(disk, reserve, segment int64) Plan {
 	p.Table = min(p.Headroom, maxHeadroom) / tablesInHeadroom
 	p.Reserve = cmp.Or(reserve, p.Headroom/3)
 	p.Headroom = max(p.Headroom, 3*p.Reserve)
-	if mutant.On(mutant.NoHeadroom) {
-		p.Reserve = cmp.Or(reserve, disk/50)
-		p.Headroom, p.Table = 3*p.Reserve, 0
-	}
 	return p
 }
 
@@ -96,12 +90,7 @@ func (p Plan) Check(path string) error {
 func (p Plan) historyFloor() int64 { return p.Headroom + max(p.Headroom, min(p.Disk/50, 4<<30)) }
 
 // logFloor is the free space that the log leaves for flushes: 16 tables, twice what all memtables hold.
-func (p Plan) logFloor() int64 {
-	if mutant.On(mutant.NoHeadroom) {
-		return 0
-	}
-	return p.Headroom / 6
-}
+func (p Plan) logFloor() int64 { return p.Headroom / 6 }
 
 // copySpace is how many bytes the copies of messages may take before the next measurement. They may make the
 // disk full, less the eighth by which a reported limit may be too high. Near that level, workers still get half of what

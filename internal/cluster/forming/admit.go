@@ -6,7 +6,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // ErrNoMajority refuses a join that the cluster cannot commit now.
@@ -34,7 +33,7 @@ func (m *Machine) Admit(v View, joiner Status, peer string) (replace command.Nod
 	switch {
 	case old.Up || v.connected(old.ID):
 		return 0, fmt.Errorf("the member %s is still running, as node %d at %s", old.Name, old.ID, old.Addresses.Peer)
-	case old.ID != 0 && old.Addresses.Peer != peer && !listed && !mutant.On(mutant.ListsNotCompared):
+	case old.ID != 0 && old.Addresses.Peer != peer && !listed:
 		return 0, fmt.Errorf("its member %s is at %s, and its list does not have the address %s",
 			old.Name, old.Addresses.Peer, peer)
 	}

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -40,7 +38,6 @@ func (m *Machine) Dialled() { m.dialled = listenRounds }
 // awaitOutsiders returns why an empty node must not create a cluster although all that it lists are empty, or "".
 func (m *Machine) awaitOutsiders() string {
 	switch {
-	case mutant.On(mutant.CallersWithDataIgnored):
 	case len(m.outsiders) > 0:
 		return "this node is listed by a cluster with members that its own list lacks (" +
 			strings.Join(slices.Sorted(maps.Keys(m.outsiders)), ", ") +

@@ -1,10 +1,6 @@
 package forming
 
-import (
-	"strings"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
+import "strings"
 
 // Members with different secrets answer no status requests. But each sees the cluster ID in the other's certificate,
 // and the status in the other's requests. Anyone can forge both, so two rules limit their effect:
@@ -36,7 +32,7 @@ func (m *Machine) Overheard(caller Status) {
 	}
 	c := m.claimant(x.Peer)
 	id, _ := caller.splitCluster()
-	gaveWay := caller.Halted && m.winsTie(m.list.named(x.Name)) && !mutant.On(mutant.ClaimsWeighedByAddresses)
+	gaveWay := caller.Halted && m.winsTie(m.list.named(x.Name))
 	if id != c.cluster {
 		c.early = &caller
 		return
@@ -79,19 +75,14 @@ func (m *Machine) countClaims() {
 			m.Overheard(*c.early)
 		}
 		c.rounds++
-		if !mutant.On(mutant.AskingNeverEnds) {
-			c.live = max(c.live-1, 0)
-			c.upholds = max(c.upholds-1, 0)
-		}
+		c.live = max(c.live-1, 0)
+		c.upholds = max(c.upholds-1, 0)
 	}
 }
 
 // compareClaims halts the node for each unverified cluster that it must give way to, and ends the other halts. It
 // returns a text for each member of an unverified cluster. undecided is set while one of them may yet halt the node.
 func (m *Machine) compareClaims(own Status, verified map[string]Status) (faults []string, undecided bool) {
-	if mutant.On(mutant.ClaimsNotCompared) {
-		return nil, false
-	}
 	m.countClaims()
 	ownID, _ := own.splitCluster()
 	clusters := make([]string, len(m.list))
@@ -128,14 +119,14 @@ func (m *Machine) compareClaims(own Status, verified map[string]Status) (faults 
 			continue
 		default:
 			surrounded := x.Site == m.self.Site && holdsSite(id)
-			yields = sizes[id] > sizes[ownID] && (surrounded || mutant.On(mutant.UnrelatedClaimCounts))
+			yields = sizes[id] > sizes[ownID] && surrounded
 		}
 		delete(m.winners, x.Peer)
 		if yields {
 			m.winners[x.Peer] = Winner{Name: x.Name, Cluster: id, Unverified: true, Asked: c.live > 0}
 		}
 	}
-	return faults, undecided && !mutant.On(mutant.ServesBeforeClaimsAreKnown)
+	return faults, undecided
 }
 
 // winsTie reports whether this node is at the main site, and x is not. In any other tie both halt.

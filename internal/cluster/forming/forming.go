@@ -19,8 +19,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // State is how far a node has come. The values are sent to other nodes and stored, so never change them.
@@ -197,7 +195,7 @@ func (m *Machine) SetCluster(id [16]byte, timeline uint16, voters []uint64, repl
 // Status returns what the node reports, given a fresh view.
 func (m *Machine) Status(v View) Status {
 	s := m.own
-	if v.swapped() {
+	if v.Swapped {
 		return Status{Name: s.Name, List: s.List, State: Busy, Instance: s.Instance}
 	}
 	s.Live = v.live
@@ -251,7 +249,7 @@ func (m *Machine) Step(own Status, v View, answers []Answer) Decision {
 	m.rounds++
 	m.dialled = max(0, m.dialled-1)
 	switch {
-	case v.swapped() || own.State == Busy:
+	case v.Swapped || own.State == Busy:
 		return Decision{Action: Exit}
 	case own.State == Member:
 		m.misplaced = v.misplaced(own, m.list)
@@ -273,7 +271,7 @@ func (m *Machine) Settled() bool { return m.Serves() || m.Halted() }
 func (m *Machine) sponsors() []int {
 	var all, serving []int
 	for i, a := range m.last {
-		if a.Cluster == "" || (!m.listOf(a.Status).admits(m.self.Name, m.list) && !mutant.On(mutant.ListsNotCompared)) {
+		if a.Cluster == "" || !m.listOf(a.Status).admits(m.self.Name, m.list) {
 			continue
 		}
 		all = append(all, i)
@@ -306,16 +304,14 @@ func (m *Machine) stepEmpty(own Status) Decision {
 	if via != nil {
 		return Decision{Action: Join, Via: via}
 	}
-	missing := m.unless(own, func(a Answer) bool {
-		return (a.State == Empty && a.List == own.List) || (a.Problem != "" && mutant.On(mutant.SilentIsEmpty))
-	})
+	missing := m.unless(own, func(a Answer) bool { return a.State == Empty && a.List == own.List })
 	outsiders := m.awaitOutsiders()
 	switch {
 	case missing != "":
 		return Decision{Reason: "no member offers a cluster to join, and not all are known to be empty: " + missing}
 	case outsiders != "":
 		return Decision{Reason: outsiders}
-	case m.self != m.list[0] || (m.rounds < createRounds && !mutant.On(mutant.OneRoundOfAnswers)):
+	case m.self != m.list[0] || m.rounds < createRounds:
 		return Decision{Reason: "all members are empty, and " + m.list[0].Name + " is about to create the cluster"}
 	}
 	return Decision{Action: Create}
@@ -331,7 +327,7 @@ func (m *Machine) stepWithData(own Status, votes bool) Decision {
 	missing := m.unless(own, func(a Answer) bool {
 		return (a.State == Voter && a.Cluster == own.Cluster) || m.list.named(a.Name).Site != ""
 	})
-	if missing == "" || (own.State == Voter && mutant.On(mutant.OpenBeforeAllVote)) {
+	if missing == "" {
 		return Decision{Action: Open}
 	}
 	// The creator is a Voter from the start. Without any Voter, it has lost its data while it had the only vote.

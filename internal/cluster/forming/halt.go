@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Halt records why a node has halted. The node stores it, because it would otherwise serve after a restart while the
@@ -50,7 +48,7 @@ func (m *Machine) Halt() Halt {
 // Recall restores a stored record, and must follow SetCluster. It ignores what the operator has overruled since, by a
 // recovery or promotion of this node, or by a new list without the winner.
 func (m *Machine) Recall(h Halt) {
-	if h.Cluster != m.own.Cluster || mutant.On(mutant.HaltForgotten) {
+	if h.Cluster != m.own.Cluster {
 		return
 	}
 	for peer, w := range h.Winners {

@@ -3,8 +3,6 @@ package forming
 import (
 	"slices"
 	"strings"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Item is one listed member. Site is empty at the main site.
@@ -59,4 +57,4 @@ func (l List) admits(name string, other List) bool {
 
 // mayGrow is false for a list of one. Its node would create a second cluster if it lost its volume while the others
 // are down.
-func (l List) mayGrow() bool { return len(l) != 1 || mutant.On(mutant.ListOfOneAdmits) }
+func (l List) mayGrow() bool { return len(l) != 1 }

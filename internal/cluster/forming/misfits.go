@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/oncemq/oncemq/internal/broker/state"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Some mistakes do no harm until a volume is lost. The nodes keep serving, and report them.
@@ -17,7 +16,7 @@ import (
 func (v *View) volumeOf(name string) string {
 	self := v.member(v.status.Node)
 	taken := slices.ContainsFunc(v.Members, func(x state.MemberInfo) bool { return x.Name == name && !x.Leaving })
-	if !v.live || !taken || self.Name == name || mutant.On(mutant.VolumeNamesNotCompared) {
+	if !v.live || !taken || self.Name == name {
 		return ""
 	}
 	return self.Name

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Two members are rivals if they belong to different clusters although one lists the other. Both compare the same two
@@ -67,8 +65,6 @@ func (m *Machine) stepMember(own Status, others map[string]Status) Decision {
 func (m *Machine) yields(own, rival Status, before bool) bool {
 	surrounded := m.holdsSite(func(i int) bool { return sameCluster(m.last[i].Status, rival) })
 	switch {
-	case mutant.On(mutant.ClustersNotCompared):
-		return false
 	case !m.related(rival, surrounded):
 		return false // its machine has been given to an unrelated cluster
 	case rival.Halted && !own.Halted && !m.intrudes(own, rival):
@@ -108,7 +104,7 @@ func (m *Machine) holdsSite(ok func(position int) bool) bool {
 // most of its site, and a list that only lags behind the node's own.
 func (m *Machine) related(rival Status, surrounded bool) bool {
 	list := m.listOf(rival)
-	return list.has(m.self) || (list.partOf(m.list) && (surrounded || mutant.On(mutant.UnrelatedRivalCounts)))
+	return list.has(m.self) || (list.partOf(m.list) && surrounded)
 }
 
 // supersedes reports whether an operator has put a's cluster in the place of b's. A promotion always does that. A
@@ -126,12 +122,7 @@ func (m *Machine) supersedes(a, b Status) bool {
 // replaces reports whether a forced recovery has made s's cluster out of the one with that ID. Only the survivor knows
 // that, so it speaks for the nodes that have joined it. If it is from an older release, it may have replaced any.
 func (m *Machine) replaces(s Status, id string) bool {
-	if mutant.On(mutant.AnyTimelineReplaces) {
-		return true
-	}
-	says := func(x Status) bool {
-		return x.Replaces == "" || (strings.Contains(x.Replaces, id) && !mutant.On(mutant.RecoveryReplacesNothing))
-	}
+	says := func(x Status) bool { return x.Replaces == "" || strings.Contains(x.Replaces, id) }
 	allySays := func(a Answer) bool { return sameCluster(a.Status, s) && says(a.Status) }
 	return says(s) || slices.ContainsFunc(m.last, allySays)
 }
@@ -141,7 +132,7 @@ func (m *Machine) replaces(s Status, id string) bool {
 func (m *Machine) intrudes(a, b Status) bool {
 	idA, timelineA := a.splitCluster()
 	idB, timelineB := b.splitCluster()
-	return timelineA > timelineB && idA != idB && !m.replaces(a, idB) && !mutant.On(mutant.HaltedMajorityIgnored)
+	return timelineA > timelineB && idA != idB && !m.replaces(a, idB)
 }
 
 // outranks is a total order of rivals. Its last two keys only break ties.
@@ -159,7 +150,7 @@ func outranks(a, b Status) bool {
 // compareNodes orders two clusters by their members. With as many voters, the one that also has standbys is the one
 // that was meant to have both sites. Both sides must use the same order, so both must report the number.
 func compareNodes(a, b Status) int {
-	if a.Nodes == 0 || b.Nodes == 0 || mutant.On(mutant.StandbysBreakNoTie) {
+	if a.Nodes == 0 || b.Nodes == 0 {
 		return 0
 	}
 	return cmp.Compare(a.Nodes, b.Nodes)

@@ -8,7 +8,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/replica"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Replica is a node's running replica. None of its methods blocks.
@@ -36,8 +35,6 @@ func Observe(r Replica) View {
 	live := r.Ready() == nil // first, so that the rest is no older than the node's epoch
 	return View{Members: r.Members(), status: r.Status(), level: r.Level(), live: live}
 }
-
-func (v *View) swapped() bool { return v.Swapped && !mutant.On(mutant.DirectoryReadOnce) }
 
 // votes reports whether this node is a voter, and the change that made it one is complete.
 func (v *View) votes() bool {
@@ -90,7 +87,7 @@ var errNoVote = errors.New("this node does not vote yet, so the cluster cannot s
 // on a learner that the cluster has no vote for. list may be empty.
 func (v *View) AwaitsVote(list List) error {
 	c, self := &v.status.Configuration, v.member(v.status.Node)
-	if v.votes() || self.Standby || mutant.On(mutant.ReadyBeforeVoting) {
+	if v.votes() || self.Standby {
 		return nil
 	}
 	stays := func(x state.MemberInfo) bool { return x.ID != 0 && !x.Leaving && !x.Standby }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // appendJob is one unit of work for the append step, which is the only writer of the log. Exactly one of its
@@ -107,7 +106,7 @@ func (j *appendJob) addTo(batch *wal.Append) {
 			Index: e.GetIndex(), Term: e.GetTerm(), Type: uint8(e.GetType()), Data: e.Data,
 		})
 	}
-	if m.Term != nil && !mutant.On(mutant.VoteNotStored) {
+	if m.Term != nil {
 		batch.State = wal.HardState{Term: m.GetTerm(), Vote: m.GetVote(), Commit: m.GetCommit()}
 	}
 	batch.Commit = batch.Commit || j.syncCommit != 0
@@ -186,7 +185,7 @@ func (a *appender) queueWhileFull(jobs []appendJob) ([]appendJob, error) {
 func (a *appender) block(job appendJob) {
 	last := len(a.blocked) - 1
 	merges := last >= a.retryJobs && job.onlyAnswers() && a.blocked[last].onlyAnswers()
-	if !merges || mutant.On(mutant.BlockedJobsPileUp) {
+	if !merges {
 		a.blocked = append(a.blocked, job)
 		return
 	}

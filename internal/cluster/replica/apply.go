@@ -11,7 +11,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/schedule"
 	"github.com/oncemq/oncemq/internal/storage/kv"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The apply step applies committed entries to the state machine. Each entry yields changes to the stored state,
@@ -233,9 +232,6 @@ func (a *applier) applyBatch(entries []*pb.Entry) (n int, err error) {
 		a.applied = index
 		if index%digestEvery == 0 || a.beganDigestPeriod(uptime) {
 			a.out.digests = append(a.out.digests, digest{index, a.machine.Digest()})
-		}
-		if mutant.On(mutant.PagedBeforeStored) {
-			_ = a.machine.Trim()
 		}
 	}
 	return n, a.storeAndDeliver(effects)

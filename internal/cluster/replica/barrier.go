@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 	"time"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A read barrier is Raft's ReadIndex: the leader checks with a majority that it still leads, and returns its
@@ -126,10 +124,6 @@ func (b *barriers) timer(v *raftView, l *leader) {
 	b.waiters = nil
 	var ctx [8]byte
 	binary.LittleEndian.PutUint64(ctx[:], b.seq)
-	if mutant.On(mutant.LocalBarrier) {
-		b.answered(v, l, b.seq, v.commit)
-		return
-	}
 	if !termIsStuck(l) {
 		v.node.ReadIndex(ctx[:])
 	}

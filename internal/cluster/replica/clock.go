@@ -7,7 +7,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The state machine cannot read a clock, because all replicas must compute the same result. So the leader puts
@@ -67,10 +66,6 @@ func (l *logClock) observe(now time.Duration, h command.EntryHeader) {
 // elected resumes the uptime when this node becomes leader. Time without a leader does not count.
 func (l *logClock) elected(now time.Duration) {
 	l.uptimeAt, l.stepped = now, false
-	if mutant.On(mutant.OwnClockFirst) {
-		l.peers.forget()
-		l.known = false
-	}
 }
 
 // timer exchanges clocks with the peers, and works out the cluster's time. It must run in each step before an entry
@@ -94,10 +89,7 @@ func (l *logClock) estimate(now time.Duration, own int64) int64 {
 	if passed := l.wallOrigin + now.Milliseconds(); passed-at >= maxSkewMillis {
 		at = max(at, min(passed, l.span.latest)) // the log shows that the earliest clock is behind
 	}
-	switch {
-	case mutant.On(mutant.SlowClockLeads):
-		return min(own, at)
-	case disagree(own, at):
+	if disagree(own, at) {
 		return at
 	}
 	// The own clock is the more exact, because the readings of the others have been under way.
@@ -108,10 +100,6 @@ func (l *logClock) estimate(now time.Duration, own int64) int64 {
 // known, because with fewer a wrong clock could not be recognised.
 func (l *logClock) peek(v *raftView) (h command.EntryHeader, ok bool) {
 	h = command.EntryHeader{Wall: l.wall, Uptime: l.uptime + (v.now - l.uptimeAt).Milliseconds(), Sets: l.sets}
-	if !l.known && mutant.On(mutant.OwnClockFirst) {
-		h.Wall = max(h.Wall, v.wall)
-		return h, true
-	}
 	if !l.known {
 		return h, false
 	}
@@ -138,7 +126,7 @@ func (l *logClock) nextHeader(v *raftView, caughtUp bool) (h command.EntryHeader
 	if !ok || (h.Unconfirmed && !marks && !caughtUp) { // the log may have raised the feature level
 		return h, false
 	}
-	h.Unconfirmed = h.Unconfirmed && marks && !mutant.On(mutant.GuessedTimeCounts)
+	h.Unconfirmed = h.Unconfirmed && marks
 	l.uptimeAt += time.Duration(h.Uptime-l.uptime) * time.Millisecond
 	l.stepped = false
 	l.observe(v.now, h)

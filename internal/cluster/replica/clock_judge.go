@@ -4,8 +4,6 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -38,7 +36,7 @@ type clockJudge struct {
 
 func (j *clockJudge) timer(v *raftView, l *logClock) {
 	j.status.origin = l.origin
-	if v.now < j.at || (mutant.On(mutant.OnlyLeaderJudgesClock) && !v.isLeader()) {
+	if v.now < j.at {
 		return
 	}
 	j.at = v.now + judgeEvery

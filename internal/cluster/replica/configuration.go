@@ -12,7 +12,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/stored"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Raft's configuration, the set of voters and learners, is part of the replicated state. It is stored together
@@ -118,10 +117,6 @@ func (a *applier) configure(e *pb.Entry, effects []command.Effect) (_ []command.
 func (c *consensus) reconfigure(changes []confChange) {
 	for i := range changes {
 		x := &changes[i]
-		if mutant.On(mutant.OldQuorum) && c.isLeader() {
-			c.setConfig(x.result)
-			continue
-		}
 		config := configurationOf(c.node.ApplyConfChange(x.change))
 		if a, b := state.AppendConfiguration(nil, &config),
 			state.AppendConfiguration(nil, &x.result); string(a) != string(b) {

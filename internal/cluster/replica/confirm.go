@@ -5,8 +5,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A node whose data is corrupt may have forgotten its vote, or entries that it acknowledged. Before it rejoins,
@@ -87,11 +85,8 @@ func (all confirmRequests) confirm(v *raftView, b *barriers, from uint64, id [16
 		a.listening, a.seq = true, b.seq
 		b.wait(v.now, func(bool) {})
 	}
-	if !a.heard && !mutant.On(mutant.RequesterCounts) {
+	if !a.heard {
 		return v.term, 0
-	}
-	if mutant.On(mutant.LowCheckpoint) {
-		return v.term, 1
 	}
 	return v.term, a.last
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -389,7 +388,4 @@ func (c *consensus) onRefusedDial(node uint64) {
 	// With CheckQuorum, a follower that still knows a leader ignores vote requests until its election timeout.
 	_ = c.node.ForgetLeader()
 	c.failover.hurryUntil = c.now + c.limits.Tick
-	if mutant.On(mutant.LeaderStaysForgotten) {
-		c.lead = 0
-	}
 }

@@ -3,7 +3,6 @@ package replica
 import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/schedule"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // advanceSchedules proposes the commands for the schedules that are due, one batch at a time. It takes the time from
@@ -15,11 +14,7 @@ func (l *leader) advanceSchedules() {
 		return
 	}
 	l.schedulesAt = l.packer.nextIndex(applied)
-	now := l.progress.header.Wall
-	if mutant.On(mutant.RunsByLeadersClock) {
-		now = l.wall
-	}
-	for _, c := range schedule.Advance(l.progress.schedules, now) {
+	for _, c := range schedule.Advance(l.progress.schedules, l.progress.header.Wall) {
 		l.packer.system = append(l.packer.system, c)
 	}
 }

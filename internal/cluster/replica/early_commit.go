@@ -6,7 +6,6 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // With three voters, the leader and one follower are a majority. So the leader need not wait for a follower's
@@ -33,8 +32,8 @@ func (e *earlyCommit) allowed(l *leader) bool {
 		return false
 	}
 	// The log before this term may hold a change that is not applied yet.
-	ownTerm := (l.termStart != 0 && l.progress.index >= l.termStart) || mutant.On(mutant.EarlyCommitOfOldTerm)
-	stable := (!l.config.Joint() && l.progress.index >= e.lastChange) || mutant.On(mutant.EarlyCommitInChange)
+	ownTerm := l.termStart != 0 && l.progress.index >= l.termStart
+	stable := !l.config.Joint() && l.progress.index >= e.lastChange
 	return ownTerm && stable && (len(l.config.Voters) == 3 || needsWitness(l.raftView))
 }
 
@@ -42,9 +41,6 @@ func (e *earlyCommit) allowed(l *leader) bool {
 // has no Ready left, so that the notices follow the entries that they refer to.
 func (e *earlyCommit) sendNotices(l *leader, n *notices) {
 	synced := l.packer.synced // 0 or an entry of this term, because a majority does not commit one of an earlier term
-	if mutant.On(mutant.EarlyCommitOfOldTerm) && l.termStart > 0 {
-		synced = max(synced, l.termStart-1)
-	}
 	if synced <= l.commit || !n.awaited(synced, l.now) || !e.allowed(l) {
 		return
 	}
@@ -53,11 +49,11 @@ func (e *earlyCommit) sendNotices(l *leader, n *notices) {
 		index := min(synced, sent)
 		// In any other state, the leader does not know which entries are on their way to the follower.
 		if f == nil || !n.eager(f, l.now) || pr.State != tracker.StateReplicate || index <= max(l.commit, f.early) ||
-			(!l.isVoter(id) && !mutant.On(mutant.EarlyCommitOfLearner)) {
+			!l.isVoter(id) {
 			return
 		}
 		f.early, e.announced = index, max(e.announced, index)
-		if needsWitness(l.raftView) && !mutant.On(mutant.EarlyCommitOfFive) {
+		if needsWitness(l.raftView) {
 			note := leaderSynced{term: l.term, index: index, stableFrom: max(l.termStart, e.lastChange)}.pack()
 			l.out.notes = append(l.out.notes, outNote{id, note})
 			return
@@ -81,9 +77,4 @@ func earlyNotice(v *raftView, to, last, commit uint64) *pb.Message {
 }
 
 // barrierFloor returns the lowest index with which this leader may answer a read barrier.
-func (e *earlyCommit) barrierFloor() uint64 {
-	if mutant.On(mutant.BarrierBeforeEarlyCommit) {
-		return 0
-	}
-	return e.announced
-}
+func (e *earlyCommit) barrierFloor() uint64 { return e.announced }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // An epoch is one period in which a node may serve clients. It begins when the node's NodeUp command is
@@ -98,7 +97,7 @@ func (e *ownEpoch) maintain(v *raftView, b *barriers, notify func(peer.Note)) {
 // epoch, but still answers heartbeats. Without this request, its clients' messages and client IDs would stay
 // reserved.
 func (e *ownEpoch) resign(now time.Duration, notify func(peer.Note), epoch command.Epoch) {
-	if now < e.resignAt || mutant.On(mutant.GivenUpEpochStays) {
+	if now < e.resignAt {
 		return
 	}
 	e.resignAt = now + resignEvery

@@ -4,8 +4,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A node whose disk is full before the others' cannot write the sends that precede a purge in the log. It needs a
@@ -62,7 +60,7 @@ func (t *capacityTracker) of(now time.Duration, node uint64) capacityReport {
 func (l *leader) offerToStuckNodes() {
 	for _, id := range l.others {
 		stuckAt := l.capacity.of(l.now, id).stuckAt
-		if stuckAt == 0 || stuckAt > l.progress.index || mutant.On(mutant.StuckNodeNotOffered) {
+		if stuckAt == 0 || stuckAt > l.progress.index {
 			continue
 		}
 		if o := l.storage.offeredPast(stuckAt); o != nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/health"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A leader has several reasons to hand over, and all of them choose the successor here. If each had its own order, two
@@ -51,7 +50,7 @@ func (l *leader) transfer(fits func(candidate) bool) {
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		votes := l.config.Role(command.NodeID(id)) == state.RoleVoter
 		reachable := l.connected[id] && !l.liveness.silent(id, l.now)
-		writes := l.successorReport(id).stuckAt == 0 // a candidate must store its vote
+		writes := l.capacity.of(l.now, id).stuckAt == 0 // a candidate must store its vote
 		c := candidate{id: id, handicap: l.handicapOf(id, pr), match: pr.Match}
 		if id != l.self && votes && reachable && writes && fits(c) {
 			candidates = append(candidates, c)
@@ -80,7 +79,7 @@ func bestSuccessor(self uint64, candidates []candidate) uint64 {
 
 func (l *leader) handicapOf(id uint64, pr tracker.Progress) handicap {
 	switch {
-	case l.successorReport(id).disk == command.CapacityFull:
+	case l.capacity.of(l.now, id).disk == command.CapacityFull:
 		return fullDisk
 	case l.health.Of(l.now, id) != health.Healthy:
 		return slowNode
@@ -93,12 +92,4 @@ func (l *leader) handicapOf(id uint64, pr tracker.Progress) handicap {
 	default:
 		return noHandicap
 	}
-}
-
-// successorReport returns what a possible successor has reported about its disk.
-func (l *leader) successorReport(id uint64) capacityReport {
-	if mutant.On(mutant.HandOverToFullNode) {
-		return capacityReport{}
-	}
-	return l.capacity.of(l.now, id)
 }

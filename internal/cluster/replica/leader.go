@@ -12,7 +12,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // leader is this node's state as the leader. Each election that it wins creates one, which is dropped with everything
@@ -100,7 +99,7 @@ func (l *leader) timers() {
 // dropped, because a leader whose followers are full can wait for days.
 func (l *leader) proposeSystem(cmd command.Command) {
 	same := func(queued command.Command) bool { return reflect.DeepEqual(queued, cmd) }
-	if slices.ContainsFunc(l.packer.system, same) && !mutant.On(mutant.LeaderCommandsPileUp) {
+	if slices.ContainsFunc(l.packer.system, same) {
 		return
 	}
 	l.packer.system = append(l.packer.system, cmd)

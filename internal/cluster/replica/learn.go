@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Raft does not require the commit index to be durable. A node can restart with an older one, and normally
@@ -80,9 +79,6 @@ func hasChange(s *raftStorage, first, last uint64) bool {
 		}
 		if slices.ContainsFunc(entries, func(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }) {
 			return true
-		}
-		if mutant.On(mutant.ChangeSoughtInOneRead) {
-			break
 		}
 		first += uint64(len(entries))
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // liveness is the evidence from which a leader decides that a node is dead, and ends its epoch (see epoch.go). It
@@ -54,7 +53,7 @@ func (e *liveness) setNodes(others []uint64, now time.Duration) {
 // received handles a peer's Raft message. Only a response shows that the network works in both directions. A
 // node that can send but not receive keeps asking for votes and leases, although it cannot serve its clients.
 func (e *liveness) received(m *pb.Message, now time.Duration) {
-	if t := m.GetType(); t == pb.MsgHeartbeatResp || t == pb.MsgAppResp || mutant.On(mutant.OneWayIsAlive) {
+	if t := m.GetType(); t == pb.MsgHeartbeatResp || t == pb.MsgAppResp {
 		e.lastAnswer[m.GetFrom()] = now
 	}
 }

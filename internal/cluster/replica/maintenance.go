@@ -7,7 +7,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/cluster/diskspace"
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The maintenance step runs about once a second, and frees disk space.
@@ -163,9 +162,6 @@ func (s *steps) truncateLog(lowSpace, idle bool) error {
 	durable, err := s.state.DurableIndex()
 	if err != nil {
 		return err
-	}
-	if mutant.On(mutant.MemoryCut) {
-		durable = applied
 	}
 	cut, flushAt := s.neededFrom(lowSpace), s.opts.Limits.LogFlushBytes
 	if lowSpace {

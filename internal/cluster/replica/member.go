@@ -12,7 +12,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The desired members are part of the replicated state, so any node can add or remove one with a command. The
@@ -183,7 +182,7 @@ func (s *memberView) voters() []command.NodeID {
 	staying := 0
 	for i := range s.members {
 		m := &s.members[i]
-		if m.Standby && !mutant.On(mutant.StandbyVotes) {
+		if m.Standby {
 			continue
 		}
 		voter := s.config.Role(m.ID) == state.RoleVoter

@@ -16,7 +16,7 @@ func TestMembersFindMutants(t *testing.T) {
 	}
 	for _, m := range append(mutant.Members(), "") {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestMembersUnderCrashes$", "-test.timeout=2m")
-		cmd.Env = append(os.Environ(), "ONCEMQ_MUTANT="+string(m))
+		cmd.Env = append(os.Environ(), "ONCEMQ_TEST_MUTANT="+string(m))
 		if out, err := cmd.CombinedOutput(); (err == nil) != (m == "") {
 			t.Errorf("%q: %v\n%s", m, err, out)
 		}

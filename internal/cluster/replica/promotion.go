@@ -16,7 +16,6 @@ import (
 	"github.com/oncemq/oncemq/internal/cluster/offline"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
 	"github.com/oncemq/oncemq/internal/storage/datadir"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/transport/throttle"
 )
 
@@ -57,9 +56,6 @@ type Position struct {
 // votes, and the lowest ID among equals. all must not be empty.
 func MostAdvanced(all []Position) Position {
 	return slices.MaxFunc(all, func(a, b Position) int {
-		if mutant.On(mutant.FirstStandbyPromoted) {
-			return cmp.Compare(b.Node, a.Node)
-		}
 		return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), cmp.Compare(b.Node, a.Node))
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/buffer"
 	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // A record is a numbered batch of commands from one node, and its body is the encoded commands. The numbers
@@ -198,7 +197,7 @@ func (q *proposalQueue) share() {
 func (q *proposalQueue) rewind() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.pending) > 0 && !mutant.On(mutant.NoRewind) {
+	if len(q.pending) > 0 {
 		q.unsent = q.pending[0].number
 	}
 }

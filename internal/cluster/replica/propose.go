@@ -6,7 +6,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Every node forwards its clients' commands to the leader as records, which are numbered batches (see
@@ -70,9 +69,6 @@ func (s *sender) stuck(now time.Duration) bool {
 		s.oldest, s.since = oldest, now
 	}
 	idle := now-max(s.since, s.appliedAt) > stuckAfter
-	if mutant.On(mutant.BusyLogHidesLostRecord) || mutant.On(mutant.NewTermNotNoticed) {
-		return idle
-	}
 	return idle || now-s.since > overtakenAfter
 }
 
@@ -90,7 +86,7 @@ func (s *sender) defers(now time.Duration) bool {
 
 // sendRecords forwards the unsent records of the proposal queue to the leader. l is nil on a follower.
 func (s *sender) sendRecords(v *raftView, l *leader) {
-	if s.lead != v.lead || (s.term != v.term && !mutant.On(mutant.NewTermNotNoticed)) {
+	if s.lead != v.lead || s.term != v.term {
 		s.lead, s.term = v.lead, v.term
 		s.restart(v.now)
 	}

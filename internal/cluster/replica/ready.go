@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // ready takes Raft's Ready and routes it: new entries to the append step, which writes the log, committed
@@ -16,7 +15,7 @@ import (
 // asynchronous, so the leader sends entries while it is still writing them.
 func (c *consensus) ready() {
 	rd := c.node.Ready()
-	c.follow(&rd)
+	c.follow()
 	for _, s := range rd.ReadStates {
 		if len(s.RequestCtx) == 8 {
 			c.barriers.answered(&c.raftView, c.leader, binary.LittleEndian.Uint64(s.RequestCtx), s.Index)
@@ -41,9 +40,6 @@ func (c *consensus) ready() {
 func (c *consensus) queueAppend(m *pb.Message) {
 	m.Responses = slices.DeleteFunc(m.Responses, c.notices.isRepeat)
 	c.health.queued(&c.raftView, m.Entries)
-	if mutant.On(mutant.WitnessBeforeSync) {
-		c.witness.report(&c.raftView, lastAck(m.Responses))
-	}
 	before := c.vote
 	if m.Term != nil {
 		c.vote = ballot{m.GetTerm(), m.GetVote()}
@@ -94,7 +90,7 @@ func (c *consensus) trackEntries(entries []*pb.Entry) {
 			c.clock.observe(c.now, h)
 		}
 	}
-	if (!c.safety || mutant.On(mutant.EarlyApply)) && c.isLeader() {
+	if !c.safety && c.isLeader() {
 		c.out.applies = append(c.out.applies, applyJob{kind: jobEarly, entries: entries})
 	}
 }

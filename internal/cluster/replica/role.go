@@ -6,18 +6,14 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // follow sets the view's role, leader, term and commit index to Raft's. Nothing else assigns them.
 //
-// It reads Raft's state, and not the changes that rd reports. Several changes can lie between two calls, and may cancel
-// each other: a follower that was paused can find the same leader in a later term.
-func (c *consensus) follow(rd *raft.Ready) {
+// It reads Raft's state, and not the changes that a Ready reports. Several changes can lie between two calls, and may
+// cancel each other: a follower that was paused can find the same leader in a later term.
+func (c *consensus) follow() {
 	status := c.node.BasicStatus()
-	if mutant.On(mutant.LeaderStaysForgotten) && rd.SoftState == nil {
-		status.Lead = c.lead
-	}
 	c.commit = status.GetCommit()
 	c.lag.known = max(c.lag.known, c.commit)
 	if status.RaftState != c.role || status.Lead != c.lead || status.GetTerm() != c.term {
@@ -79,7 +75,7 @@ func (c *consensus) elected() {
 func (c *consensus) deposed() {
 	c.formerFloor = c.leader.early.barrierFloor()
 	c.leader = nil
-	if !c.safety || mutant.On(mutant.EarlyApply) {
+	if !c.safety {
 		// A job without entries drops those that wait to be applied before their commit.
 		c.out.applies = append(c.out.applies, applyJob{kind: jobEarly})
 	}

@@ -4,7 +4,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/buffer"
 	"github.com/oncemq/oncemq/internal/cluster/fairqueue"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -78,11 +77,7 @@ func (s *scheduler) add(r *pendingRecord) bool {
 		s.turns.Expect(f.waitingBytes)
 	}
 	if s.largeBytes > 0 && command.BodyHas(r.body, command.KindConnEnd) {
-		if mutant.On(mutant.OpenOvertakesClosed) {
-			s.turns.Expect(f.waitingBytes + 2*s.largeBytes + partBytes)
-		} else {
-			s.closing = append(s.closing, closingItem{closed: f})
-		}
+		s.closing = append(s.closing, closingItem{closed: f})
 	}
 	if len(f.waiting) == 1 {
 		s.awaitTurn(f)

@@ -7,7 +7,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state"
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Propose queues a record for the log, and takes ownership of its body, which holds encoded commands of at most
@@ -56,9 +55,6 @@ func (s *steps) Barrier(done func(ok bool)) { s.events.put(event{kind: evBarrier
 // the replica has applied up to that barrier's index, because the messages may have gone to other consumers in
 // the meantime. While WantLease is set, the lease is renewed every 300 ms.
 func (s *steps) LeaseUntil() time.Time {
-	if mutant.On(mutant.AlwaysLease) {
-		return s.began.Add(1000 * time.Hour)
-	}
 	if until := s.lease.Load(); until != 0 {
 		return s.began.Add(time.Duration(until))
 	}

@@ -135,7 +135,7 @@ func TestSmallDiskTestFindsMissingHeadroom(t *testing.T) {
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSmallDiskAlwaysAcceptsSendsAgain$",
 		"-test.failfast", "-test.timeout=10m", "-disk.seeds=20")
-	cmd.Env = append(os.Environ(), "ONCEMQ_MUTANT="+string(mutant.NoHeadroom))
+	cmd.Env = append(os.Environ(), "ONCEMQ_TEST_MUTANT="+string(mutant.NoHeadroom))
 	out, err := cmd.CombinedOutput()
 	// Pebble panics if it has no space for its manifest when the node starts.
 	found := regexp.MustCompile("(" + stuck + "|MANIFEST flush failed).*").Find(out)

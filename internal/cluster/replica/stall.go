@@ -5,8 +5,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Raft keeps a leader for as long as a majority answers its heartbeats, which needs no disk. A leader that
@@ -83,7 +81,7 @@ func (w *stallWatch) check(l *leader) {
 			missing = missing || l.liveness.silent(id, l.now)
 		}
 	})
-	mayGuess := (l.term == w.guessTerm || l.now >= w.guessAgain) && !mutant.On(mutant.StalledLeaderStays)
+	mayGuess := l.term == w.guessTerm || l.now >= w.guessAgain
 	done, target := own, l.commit
 	if missing && mayGuess {
 		done, target = min(own, l.commit), best

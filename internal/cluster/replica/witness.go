@@ -8,7 +8,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // With five voters, the leader and one follower lack a third disk for a majority. So the leader's early notice (see
@@ -91,13 +90,9 @@ func (w *witnesses) committed(v *raftView) uint64 {
 	}
 	var witnessed uint64
 	for _, p := range w.peers {
-		current := p.term == v.term || mutant.On(mutant.WitnessOfOldTerm)
-		if current && v.isVoter(p.id) {
+		if p.term == v.term && v.isVoter(p.id) {
 			witnessed = max(witnessed, p.index)
 		}
-	}
-	if mutant.On(mutant.WitnessWithoutLeader) {
-		return min(witnessed, v.lastIndex)
 	}
 	return min(w.notice.index, witnessed, v.lastIndex)
 }

@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"math"
 	"slices"
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The cleaner measures time in steps, which are calls of State.Clean, so that the simulator can drive it.
@@ -107,7 +105,7 @@ func (c *cleaner) run(lowSpace bool) error {
 		}
 	}
 	// Leave out the files that gained a reference after the scan.
-	maps.DeleteFunc(files, func(_, newest uint64) bool { return newest > c.horizon() })
+	maps.DeleteFunc(files, func(_, newest uint64) bool { return newest > c.scanned })
 	ids := slices.Sorted(maps.Keys(files))
 	c.measure(ids)
 	if err := c.removeUnused(ids); err != nil || c.rescan {
@@ -138,14 +136,6 @@ func (c *cleaner) measure(ids []uint64) {
 	}
 	c.sizes = sizes
 	c.unusedBytes.Store(unused)
-}
-
-// horizon returns the applied index up to which the last scan saw all references.
-func (c *cleaner) horizon() uint64 {
-	if mutant.On(mutant.NewReferenceIgnored) {
-		return math.MaxUint64
-	}
-	return c.scanned
 }
 
 // flush flushes the state if changes have waited long enough, and notes the durable index. A flush that has to wait
@@ -193,7 +183,7 @@ func (c *cleaner) scanReferences() error {
 	live := int64(0)
 	var use *fileUse
 	var file uint64
-	err := c.state.eachReference(scan{durable: !mutant.On(mutant.ScanOfMemory)}, func(key []byte, r *reference) bool {
+	err := c.state.eachReference(scan{durable: true}, func(key []byte, r *reference) bool {
 		if use == nil || r.file != file {
 			file, use = r.file, uses[r.file]
 			if use == nil {
@@ -232,7 +222,7 @@ func (c *cleaner) removeUnused(ids []uint64) error {
 			continue
 		}
 		s.mu.Lock()
-		unused := s.linker.forget(id, c.horizon())
+		unused := s.linker.forget(id, c.scanned)
 		s.mu.Unlock()
 		if !unused {
 			continue

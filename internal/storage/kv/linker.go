@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Log is what a State needs of the log in order to leave values there. *wal.Log implements it.
@@ -193,9 +192,7 @@ func (l *linker) refer(data []byte, p *Piece, entryOffset int, from *source) (r 
 		l.parts.add(*e)
 	}
 	if fresh || from.pieces != nil {
-		if p.Index > l.before || !mutant.On(mutant.OldPieceUncounted) {
-			l.newest[e.file] = l.applied
-		}
+		l.newest[e.file] = l.applied
 		l.values.windows.settle(e.file, e.offset+int64(p.Offset+p.Length))
 	}
 	offset := e.offset + int64(entryOffset)

@@ -5,8 +5,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -227,8 +225,6 @@ func (s *State) replaceExtents(key []byte, moved []movedExtent) (err error) {
 		if extents, err = decodeExtents(nil, stored); err != nil {
 			return s.readError(err)
 		}
-	} else if mutant.On(mutant.MoveUnchecked) {
-		extents = []extent{{reference: moved[0].from}}
 	}
 	changed := false
 	for _, piece := range moved {

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // runPrefix begins the Pebble key of a run. The first key of its block follows.
@@ -142,7 +140,7 @@ func (c *runReader) get(db *pebble.DB, key, dst []byte) (value []byte, ok bool, 
 // forget drops the cached runs that b changes. Call it after b is in Pebble, and before readers stop consulting
 // b.
 func (c *runReader) forget(b *buffer) {
-	if !c.inUse.Load() || mutant.On(mutant.StaleRunKept) {
+	if !c.inUse.Load() {
 		return
 	}
 	for i := range c.slots {

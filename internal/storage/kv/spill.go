@@ -8,8 +8,6 @@ import (
 	"math/bits"
 
 	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -145,9 +143,7 @@ func (w *spiller) writeRun(c *blockChanges) (was, is uint64) {
 		}
 	}
 	before := r.keys
-	if !mutant.On(mutant.SplitRunKept) {
-		r.keys &^= gone
-	}
+	r.keys &^= gone
 	changed := c.present | c.deleted
 	was, is = r.keys&changed, r.keys&small
 	if worthRun || r.keys != 0 {

@@ -17,7 +17,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // StateOptions tunes a State. The zero value is usable.
@@ -149,7 +148,7 @@ func open(fs fsys.FS, parent string, opts StateOptions) (*State, error) {
 		s.spaceWait = &waitFS{FS: fs, dir: s.path + string(filepath.Separator), wait: opts.Wait, changed: make(chan struct{})}
 		files = s.spaceWait
 	}
-	if opts.Space != nil && !mutant.On(mutant.NoHeadroom) {
+	if opts.Space != nil {
 		s.limited = &compactionFS{FS: files, direct: fs, space: opts.Space}
 		files = s.limited
 	}
@@ -304,9 +303,6 @@ func (s *State) commit(b *buffer, applied uint64, runs bool) error {
 	binary.BigEndian.PutUint64(value[:], applied)
 	if err == nil {
 		err = s.linker.syncNames()
-	}
-	if err == nil && mutant.On(mutant.IndexApart) {
-		err = s.db.Set(appendAppliedKey(key[:0], s.group), value[:], pebble.NoSync)
 	}
 	if err == nil {
 		err = s.spiller.batch.Set(appendAppliedKey(key[:0], s.group), value[:], nil)

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // valueFileName returns the name of a value file in the state's directory. It sorts after all of Pebble's
@@ -134,7 +133,7 @@ func (v *valueFiles) resolve(key, dst []byte, start int, mode readMode) ([]byte,
 		}
 		if mode == readThroughWindows {
 			if ahead, ok := v.windows.read(v, dst, &e.reference); ok {
-				if dst = ahead; !e.matches(dst[at:]) && !mutant.On(mutant.ValueUnchecked) {
+				if dst = ahead; !e.matches(dst[at:]) {
 					return dst[:start], valueError(v.path(e.file), int64(e.offset), errBadChecksum)
 				}
 				continue
@@ -184,7 +183,7 @@ func readValue(f fsys.File, dst []byte, r *reference) ([]byte, error) {
 		return dst[:start], err
 	case n < int(r.length):
 		return dst[:start], errors.New("the file is too short")
-	case !r.matches(dst[start:]) && !mutant.On(mutant.ValueUnchecked):
+	case !r.matches(dst[start:]):
 		return dst[:start], errBadChecksum
 	}
 	return dst, nil

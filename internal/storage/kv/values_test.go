@@ -354,7 +354,7 @@ func TestValueFileTestsFindMutants(t *testing.T) {
 	for _, m := range mutant.ValueFiles() {
 		for _, on := range []mutant.Mutant{m, ""} {
 			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+tests[m]+"$", "-test.timeout=2m")
-			cmd.Env = append(os.Environ(), "ONCEMQ_MUTANT="+string(on))
+			cmd.Env = append(os.Environ(), "ONCEMQ_TEST_MUTANT="+string(on))
 			if out, err := cmd.CombinedOutput(); (err == nil) != (on == "") {
 				t.Errorf("%q, %s: %v\n%s", on, tests[m], err, out)
 			}

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 const (
@@ -62,7 +61,7 @@ func (w *windows) forget(file uint64) {
 func (w *windows) limit(file uint64) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if end, ok := w.settled[file]; ok && !mutant.On(mutant.UnwrittenReadAhead) {
+	if end, ok := w.settled[file]; ok {
 		return end
 	}
 	return math.MaxInt64

@@ -10,7 +10,6 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Salvage holds the readable remains of a corrupt directory, and the entries that other nodes have sent to
@@ -312,11 +311,11 @@ func (s *Salvage) plan(m *datadir.Manifest) (repairPlan, error) {
 		return p, nil
 	}
 	p.applied = m.Index
-	if m.Index < s.MinCheckpointIndex() && !mutant.On(mutant.StateBelowLog) {
+	if m.Index < s.MinCheckpointIndex() {
 		return p, fmt.Errorf("%w: it goes up to entry %d, and the remaining log begins after %d",
 			storage.ErrFetched, m.Index, s.anchor.Index)
 	}
-	if m.Index <= s.last && !mutant.On(mutant.StateBelowLog) {
+	if m.Index <= s.last {
 		switch term, err := s.term(m.Index); {
 		case err != nil:
 			return p, err

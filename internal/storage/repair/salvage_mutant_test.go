@@ -20,7 +20,7 @@ func TestRepairTestsFindMutants(t *testing.T) {
 	for _, m := range mutant.Repairs() {
 		for _, on := range []mutant.Mutant{m, ""} {
 			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+tests[m], "-test.timeout=2m")
-			cmd.Env = append(os.Environ(), "ONCEMQ_MUTANT="+string(on))
+			cmd.Env = append(os.Environ(), "ONCEMQ_TEST_MUTANT="+string(on))
 			if out, err := cmd.CombinedOutput(); (err == nil) != (on == "") {
 				t.Errorf("%q, %s: %v\n%s", on, tests[m], err, out)
 			}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/oncemq/oncemq/internal/storage"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 	"github.com/oncemq/oncemq/internal/varint"
 )
 
@@ -115,7 +114,7 @@ func (s *EntryRange) Check(a Anchor, last uint64) error {
 			n, s.Anchor.Index, last, a.Index))
 	case last == s.Anchor.Index && s.Entries[n-1].Term != s.Anchor.Term:
 		return wrong(fmt.Sprintf("entry %d has two terms", last))
-	case s.Anchor != a && s.Entries[n-1].Term != a.Term && !mutant.On(mutant.RangeUnanchored):
+	case s.Anchor != a && s.Entries[n-1].Term != a.Term:
 		return wrong(fmt.Sprintf("they end with entry %d of term %d and are anchored at entry %d of term %d, "+
 			"but the local entry %d has term %d, so they may be from another log",
 			last, s.Entries[n-1].Term, s.Anchor.Index, s.Anchor.Term, a.Index, a.Term))

@@ -3,8 +3,6 @@ package wal
 import (
 	"encoding/binary"
 	"hash/crc32"
-
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The constants of the log's format, which docs/format/log.md describes. All integers are little-endian.
@@ -205,7 +203,7 @@ func (r *record) decode(b []byte, salt uint32) int {
 		crc: le.Uint32(b), kind: b[8], typ: b[9], group: le.Uint16(b[10:]), index: le.Uint64(b[16:]), term: le.Uint64(b[24:]),
 		data: b[recordHeaderBytes:n:n],
 	}
-	if r.crc != crc32.Update(salt, castagnoli, b[4:n]) && !mutant.On(mutant.RecordUnchecked) {
+	if r.crc != crc32.Update(salt, castagnoli, b[4:n]) {
 		return 0
 	}
 	return int(n)

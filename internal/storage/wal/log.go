@@ -9,7 +9,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // Entry is a Raft log entry.
@@ -267,12 +266,8 @@ func (l *Log) write(seg *segment, a Append, state HardState) (*segment, error) {
 	if _, err := seg.file.WriteAt(l.buf, offset); err != nil {
 		return seg, err
 	}
-	if !l.opts.NoSync && !mutant.On(mutant.NoSync) {
-		err := l.sync(seg)
-		if err != nil && mutant.On(mutant.SyncAgain) {
-			err = seg.file.SyncData()
-		}
-		if err != nil {
+	if !l.opts.NoSync {
+		if err := l.sync(seg); err != nil {
 			return seg, &syncError{err}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // recovery is the state of reading a log from start to end when it is opened.
@@ -58,12 +57,12 @@ func (l *Log) readAll() error {
 			return err
 		}
 	}
-	if r.maxMark.after(r.tip) && !mutant.On(mutant.CorruptionIsEnd) {
+	if r.maxMark.after(r.tip) {
 		return fmt.Errorf("%w: log segment %s at offset %d can't be read, and what follows up to segment %d, offset "+
 			"%d had been synced; the node must not vote: keep the directory, and let the node rejoin from its peers",
 			storage.ErrCorrupt, l.path(r.tip.seq), r.tip.offset, r.maxMark.seq, r.maxMark.offset)
 	}
-	if first := seqs[0]; len(r.live) == 0 && first > 1 && !mutant.On(mutant.CorruptionIsEnd) {
+	if first := seqs[0]; len(r.live) == 0 && first > 1 {
 		// The oldest segment has no intact first batch. That can be an interrupted append only in segment 1,
 		// because a segment is discarded only after its successor's first batch is synced.
 		return fmt.Errorf("%w: log segment %s can't be read from its first batch on, and the earlier segments were "+
@@ -313,9 +312,6 @@ func (r *recovery) makeDurable() error {
 	buf := make([]byte, last.end-from)
 	if _, err := fsys.ReadFull(last.file, buf, from); err != nil {
 		return r.unreadable(last, from, err)
-	}
-	if mutant.On(mutant.TailNotWritten) {
-		buf = nil
 	}
 	if _, err := last.file.WriteAt(buf, from); err != nil {
 		return l.fail("rewriting", last, err)

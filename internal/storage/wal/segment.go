@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // segment is one file of the log, and seq is its number. The files of discarded segments are recycled as
@@ -72,10 +71,6 @@ func (l *Log) createSegment(least int64) (*segment, error) {
 	if err = l.allocate(seg, least); err != nil && !fsys.IsUnsupported(err) {
 		// Remove the file, or a partial reservation would take the last free space.
 		return nil, errors.Join(fmt.Errorf("reserving %d bytes: %w", seg.size, err), l.remove(seg))
-	}
-	if mutant.On(mutant.NameNotSynced) {
-		l.ready = append(l.ready, seg)
-		return seg, nil
 	}
 	if err = fsys.SyncDir(l.fs, l.dirPath); err != nil {
 		seg.file.Close()

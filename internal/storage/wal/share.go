@@ -1,9 +1,6 @@
 package wal
 
-import (
-	"github.com/oncemq/oncemq/internal/storage/fsys"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
-)
+import "github.com/oncemq/oncemq/internal/storage/fsys"
 
 // Locate finds the data of an entry on disk: the path and the number of its segment, and the offset in that
 // file. The broker's state uses it to refer to large values in the log, instead of writing them a second time.
@@ -39,5 +36,5 @@ func (l *Log) ActiveSegment() uint64 {
 // Such a file must not be reused.
 func (s *segment) shared() bool {
 	info, err := s.file.Stat()
-	return (err != nil || fsys.Links(info) > 1) && !mutant.On(mutant.SharedSegmentReused)
+	return err != nil || fsys.Links(info) > 1
 }

@@ -7,7 +7,7 @@ import "os"
 // Enabled reports whether the mutants are compiled in.
 const Enabled = true
 
-var active = Mutant(os.Getenv("ONCEMQ_MUTANT"))
+var active = Mutant(os.Getenv("ONCEMQ_TEST_MUTANT"))
 
 // On reports whether m is enabled.
 func On(m Mutant) bool { return m == active }

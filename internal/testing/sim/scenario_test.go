@@ -229,7 +229,7 @@ func perform(c *scenario) (script []byte, failures []string) {
 // TestScenarios runs the scenarios, and compares their transcripts with those in testdata. The flag -update
 // rewrites them.
 func TestScenarios(t *testing.T) {
-	if mutant.Enabled && os.Getenv("ONCEMQ_MUTANT") == "" {
+	if mutant.Enabled && os.Getenv("ONCEMQ_TEST_MUTANT") == "" {
 		t.Log("in a binary with faults TestScenariosFind says more")
 	}
 	names := map[string]bool{"README.md": true}

@@ -10,7 +10,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // deliveryID is the content of the headers message-id and ack.
@@ -129,7 +128,7 @@ func (t *subscriptions) onAck(r *request, f *stomp.Frame) *gateway.Refusal {
 			"they are sent: subscribe with ack:client-individual", k.id)
 	case taken == nil:
 		return notHeld(id)
-	case tx != nil && !mutant.On(mutant.AckOutsideTransaction):
+	case tx != nil:
 		tx.settle(k, taken, outcome)
 		r.ok()
 	default:

@@ -9,7 +9,6 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
-	"github.com/oncemq/oncemq/internal/testing/mutant"
 )
 
 // The headers with which a client learns outcomes.
@@ -181,9 +180,6 @@ func (t *transactions) name(tx *transaction, f *stomp.Frame) *gateway.Refusal {
 		return badName(text)
 	} else if name.Session() == t.token {
 		t.tokenUsed = t.c.gw.Now()
-	}
-	if mutant.On(mutant.CommitNameIgnored) {
-		return nil
 	}
 	return tx.gw.Name(name, operations)
 }
