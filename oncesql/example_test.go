@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -27,10 +28,37 @@ var (
 	session *oncemq.Session
 )
 
+// noDatabase is why there is no database, or "".
+var noDatabase string
+
+func needDatabase(t *testing.T) {
+	t.Helper()
+	if noDatabase != "" {
+		t.Skip(noDatabase)
+	}
+}
+
+// An example cannot skip itself, so this test reports the skip for all of them.
+func TestExamplesHaveADatabase(t *testing.T) {
+	needDatabase(t)
+	check(db.Ping())
+}
+
+func runWithoutDatabase(m *testing.M, reason string) {
+	noDatabase = reason
+	skip := flag.Lookup("test.skip").Value
+	check(skip.Set(strings.TrimSuffix("^Example|"+skip.String(), "|")))
+	m.Run()
+}
+
 func TestMain(m *testing.M) {
+	if flag.Parse(); testing.Short() {
+		runWithoutDatabase(m, "-short starts no PostgreSQL")
+		return
+	}
 	server, err := localcluster.StartPostgres(ctx, "max_prepared_transactions=2")
 	if errors.Is(err, localcluster.ErrNoPostgres) && os.Getenv("ONCEMQ_SETUP") == "" {
-		fmt.Println("skipped:", err)
+		runWithoutDatabase(m, err.Error())
 		return
 	}
 	defer must(server, err).Close()

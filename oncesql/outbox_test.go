@@ -15,6 +15,7 @@ import (
 )
 
 func TestReceivedMessageIsSentBackThroughAnOutbox(t *testing.T) {
+	needDatabase(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	outbox := &oncesql.Outbox{DB: db, Table: "put_off"}
@@ -36,6 +37,7 @@ func TestReceivedMessageIsSentBackThroughAnOutbox(t *testing.T) {
 }
 
 func TestMessageThatExpiresBeforeItIsDueIsNotAdded(t *testing.T) {
+	needDatabase(t)
 	outbox := &oncesql.Outbox{DB: db, Table: "never_due"}
 	check(outbox.CreateTable(t.Context()))
 	tx := must(db.Begin())
@@ -52,6 +54,7 @@ func TestMessageThatExpiresBeforeItIsDueIsNotAdded(t *testing.T) {
 }
 
 func TestRelayEndsWhenItsClientIsClosed(t *testing.T) {
+	needDatabase(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	outbox := &oncesql.Outbox{DB: db, Table: "unsent"}
@@ -67,6 +70,7 @@ func TestRelayEndsWhenItsClientIsClosed(t *testing.T) {
 }
 
 func TestOnlyAnInventedIDIsMarkedAndItsPartsStaySo(t *testing.T) {
+	needDatabase(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	outbox := &oncesql.Outbox{DB: db, Table: "marked"}
@@ -93,6 +97,7 @@ func TestOnlyAnInventedIDIsMarkedAndItsPartsStaySo(t *testing.T) {
 }
 
 func TestWhatAnInboxsWorkAddsNamesItsCause(t *testing.T) {
+	needDatabase(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
 	inbox := &oncesql.Inbox{DB: db, Consumer: "causes", Table: "causes"}
