@@ -26,6 +26,7 @@ var releasedLogs = map[string]struct {
 	"v0.8.0.log.gz":  {8, "b49a63a710427907dbbcd99220ea0c23f78e9f467733ea27394dfb8bf150abbe"},
 	"v0.9.0.log.gz":  {9, "9a6f8eb4bf017ed016fe381035a61e66e9fd1997fd73cd48fb4b576458b60253"},
 	"v0.10.0.log.gz": {10, "0336c5c9f08e8ef77d202184f6674e6e907493ca3c87c89e4e205d1bda2a8236"},
+	"v0.11.0.log.gz": {11, "80ffeb9fb1e6196bffeb09680d32f06370e4baf119d7a0744e7ced8c6aa97eda"},
 
 	"v0.1.0-scenarios.log.gz":  {1, "c69dfdfcafec6e0f0b2fd0bd1ba56ec8edcb3292b719660c88a75acc0858cdbb"},
 	"v0.2.0-scenarios.log.gz":  {2, "802dca2b65214f7c53203793e2cf836eca65edfd656b18c73a121bc01e02927b"},
@@ -37,6 +38,7 @@ var releasedLogs = map[string]struct {
 	"v0.8.0-scenarios.log.gz":  {8, "01fc3e15269a0906fd9551d2f1fd9aefa611a214c54c5b9dd11524e173f88b6f"},
 	"v0.9.0-scenarios.log.gz":  {9, "2685cedfb2e15598f5fed46f7ef4194c2d3bcf8a5791251c1534db3017775b58"},
 	"v0.10.0-scenarios.log.gz": {10, "b33886771518a3e8e96c2e7bec7bba9951651622ef536f2a4e059977b7b2bb8f"},
+	"v0.11.0-scenarios.log.gz": {11, "14998d4c5a3d86adc9df0b70adee2ae7c078954d50fc56ae63fde5377c156af2"},
 }
 
 func TestReleasedLogsAreUnchanged(t *testing.T) {
