@@ -3,29 +3,19 @@ package guards
 import (
 	"cmp"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"go/types"
 	"hash/crc32"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/testing/testkit"
+	"github.com/oncemq/oncemq/internal/testing/overlay"
 )
 
 // switchVariable is the environment variable with the ID of the edit that is on.
 const switchVariable = "BROKEN_GUARD"
 
 // switchSource is added to each edited package.
-const switchSource = `package %s
+const switchSource = `import "os"
 
-import "os"
-
-var brokenGuard = os.Getenv(%q)
+var brokenGuard = os.Getenv("` + switchVariable + `")
 
 func unlessBroken[T any](right, wrong T, id string) T {
 	if brokenGuard == id {
@@ -54,108 +44,28 @@ func (e edit) String() string {
 	return fmt.Sprintf("%s with `%s` before `%s`", e.In, e.Run, cmp.Or(e.Find, "…"))
 }
 
-// sourceFile is a file of the product. Edits only insert text, so that one can lie within another.
-type sourceFile struct {
-	path, text string
-	syntax     *ast.File
-	insertions []insertion
-}
-
-type insertion struct {
-	offset int
-	rank   int // orders the insertions at one offset
-	text   string
-}
-
-func parsePackage(t *testing.T, name string) (files []*sourceFile) {
-	dir, err := filepath.Abs(filepath.Join(root, "internal", name))
-	testkit.Must(t, err)
-	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	testkit.Must(t, err)
-	for _, path := range paths {
-		if strings.HasSuffix(path, "_test.go") {
-			continue
-		}
-		text, err := os.ReadFile(path)
-		testkit.Must(t, err)
-		syntax, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)
-		testkit.Must(t, err)
-		files = append(files, &sourceFile{path: path, text: string(text), syntax: syntax})
-	}
-	return files
-}
-
-func hasName(f *ast.FuncDecl, name string) bool {
-	if f.Recv != nil {
-		receiver := strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")
-		name = strings.TrimPrefix(name, receiver+".")
-	}
-	return f.Name.Name == name
-}
-
-// apply adds an edit to the named function, and returns how many places in the file it fits.
-func (f *sourceFile) apply(e edit, function string) (places int) {
-	for _, declaration := range f.syntax.Decls {
-		d, ok := declaration.(*ast.FuncDecl)
-		if !ok || !hasName(d, function) {
-			continue
-		}
-		start := int(d.Body.Lbrace-f.syntax.FileStart) + 1
-		body := f.text[start : d.Body.Rbrace-f.syntax.FileStart]
-		if e.Find == "" {
-			body = "" // the empty text occurs once in it
-		}
-		places += strings.Count(body, e.Find)
-		if at := strings.Index(body, e.Find); at >= 0 {
-			f.insertions = append(f.insertions, e.insertions(start+at)...)
-		}
-	}
-	return places
-}
-
-func (e edit) insertions(at int) []insertion {
+// switched returns the text to insert, which puts the edit behind its switch.
+func (e edit) switched() overlay.Edit {
+	x := overlay.Edit{Name: e.String(), In: e.In, Find: e.Find}
 	if e.Use == "" {
-		return []insertion{{at, -1, fmt.Sprintf("if brokenGuard == %q { %s }; ", e.id(), e.Run)}}
+		x.Before = fmt.Sprintf("if brokenGuard == %q { %s }; ", e.id(), e.Run)
+	} else {
+		x.Before, x.After = "unlessBroken(", fmt.Sprintf(", %s, %q)", e.Use, e.id())
 	}
-	return []insertion{{at, 0, "unlessBroken("}, {at + len(e.Find), len(e.Find), fmt.Sprintf(", %s, %q)", e.Use, e.id())}}
+	return x
 }
 
-func (f *sourceFile) edited() string {
-	slices.SortStableFunc(f.insertions, func(a, b insertion) int { return cmp.Or(a.offset-b.offset, a.rank-b.rank) })
-	text := f.text
-	for _, x := range slices.Backward(f.insertions) {
-		text = text[:x.offset] + x.text + text[x.offset:]
-	}
-	return text
-}
-
-// editedFiles returns the text of each file that the table changes or adds, by its absolute path.
-func editedFiles(t *testing.T, table []row) map[string]string {
-	packages := map[string][]*sourceFile{}
+// editedFiles returns the files that the table changes or adds.
+func editedFiles(t *testing.T, table []row) overlay.Files {
+	var edits []overlay.Edit
 	for _, r := range table {
 		for _, e := range r.Edits {
-			name, function, _ := strings.Cut(e.In, " ")
-			if packages[name] == nil {
-				packages[name] = parsePackage(t, name)
-			}
-			places := 0
-			for _, f := range packages[name] {
-				places += f.apply(e, function)
-			}
-			if places != 1 {
-				t.Errorf("%v fits %d places, want 1: update testdata, and run make test-guards", e, places)
-			}
+			edits = append(edits, e.switched())
 		}
 	}
-	texts := map[string]string{}
-	for _, files := range packages {
-		for _, f := range files {
-			if len(f.insertions) > 0 {
-				texts[f.path] = f.edited()
-				added := filepath.Join(filepath.Dir(f.path), "broken_guard.go")
-				texts[added] = fmt.Sprintf(switchSource, f.syntax.Name, switchVariable)
-			}
-		}
+	files, err := overlay.Apply(root, edits, switchSource)
+	if err != nil {
+		t.Fatalf("update these edits in testdata, and run make test-guards:\n%v", err)
 	}
-	return texts
+	return files
 }

@@ -3,7 +3,6 @@
 package guards
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,18 +26,11 @@ func newEditedBuild(t *testing.T, table []row) *editedBuild {
 	top, err := filepath.Abs(root)
 	testkit.Must(t, err)
 	b := &editedBuild{root: top, dir: filepath.Join(top, ".cache", "guards")}
-	testkit.Must(t, os.MkdirAll(b.dir, 0o755))
-	replace := map[string]string{}
-	for path, text := range editedFiles(t, table) {
-		replace[path] = b.fileFor(strings.TrimPrefix(path, top+"/")) + ".edited"
-		testkit.Must(t, os.WriteFile(replace[path], []byte(text), 0o644))
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	overlay, err := editedFiles(t, table).Write(top, b.dir)
 	testkit.Must(t, err)
-	testkit.Must(t, os.WriteFile(b.fileFor("overlay.json"), overlay, 0o644))
 	// The tests run in their fast form, because that is what each change must pass.
 	b.env = append(os.Environ(), "ONCEMQ_LONG=", "ONCEMQ="+b.fileFor("oncemq"),
-		"GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+b.fileFor("overlay.json"))
+		"GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay)
 	testkit.Must(t, b.compile("cmd/oncemq", "build", "-o", b.fileFor("oncemq")))
 	return b
 }
