@@ -22,7 +22,7 @@ func (expectingFailure) Fatalf(format string, args ...any) {
 func eachMutant(t *testing.T, mutants []mutant.Mutant, f func(mutant.Mutant)) {
 	t.Helper()
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	defer mutant.Set("")
 	for _, m := range mutants {

@@ -12,7 +12,7 @@ import (
 // because a detected bug can end the process.
 func TestMembersFindMutants(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	for _, m := range append(mutant.Members(), "") {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestMembersUnderCrashes$", "-test.timeout=2m")

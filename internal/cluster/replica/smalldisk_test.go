@@ -131,7 +131,7 @@ func (n *smallNode) checkDiskUse() {
 
 func TestSmallDiskTestFindsMissingHeadroom(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSmallDiskAlwaysAcceptsSendsAgain$",
 		"-test.failfast", "-test.timeout=10m", "-disk.seeds=20")

@@ -436,7 +436,7 @@ func (w *crashSim) powerLoss() error {
 // batches.
 func TestCrashImagesFind(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("without the build tag mutants nothing can be broken")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	defer mutant.Set("")
 	for _, m := range []mutant.Mutant{

@@ -338,7 +338,7 @@ func TestCheckpointKeepsItsValuesWhileTheLogMovesOn(t *testing.T) {
 // process.
 func TestValueFileTestsFindMutants(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	tests := map[mutant.Mutant]string{
 		mutant.SharedSegmentReused: "TestValuesOutliveTheirLogEntries",

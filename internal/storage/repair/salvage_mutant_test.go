@@ -11,7 +11,7 @@ import (
 // Each mutant of the repair must fail the test that guards its rule. The test runs in a child process.
 func TestRepairTestsFindMutants(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	tests := map[mutant.Mutant]string{
 		mutant.RangeUnanchored: "^TestRepairAcceptsOnlyEntriesOfTheSameLog$",

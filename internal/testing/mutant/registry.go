@@ -1,14 +1,26 @@
 package mutant
 
+import "github.com/oncemq/oncemq/internal/testing/overlay"
+
 // definition describes one mutant.
 type definition struct {
-	name Mutant
-	rule string
-	by   finders
+	name  Mutant
+	rule  string
+	by    finders
+	edits []overlay.Edit
 }
 
-// defined lists the mutants. It is empty without the build tag mutants.
+// defined lists the mutants.
 var defined []definition
+
+// define registers a mutant. It panics if the name is taken or the rule is missing.
+func define(name Mutant, rule string, by finders, edits ...overlay.Edit) Mutant {
+	if name.Rule() != "" || rule == "" {
+		panic("mutant " + name + " is defined twice, or breaks no rule")
+	}
+	defined = append(defined, definition{name, rule, by, edits})
+	return name
+}
 
 // Rule returns the code of the rule that m breaks: an interleaving such as [1.1], a guarantee such as C9 or S5, a row
 // of test/clients/conformance/conformance.md, or "raft". It returns "" if m is not defined.

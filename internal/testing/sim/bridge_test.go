@@ -403,7 +403,7 @@ func TestBridgeMovesEachMessageOnceAndInOrder(t *testing.T) {
 
 func TestBridgeSimulationFindsMutants(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	defer mutant.Set("")
 	for _, m := range mutant.Bridges() {

@@ -25,7 +25,7 @@ func TestSchedulesAccountForEachDueTime(t *testing.T) {
 
 func TestSchedulesFindMutants(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	defer mutant.Set("")
 	for _, m := range mutant.Schedules() {

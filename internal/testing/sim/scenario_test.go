@@ -278,7 +278,7 @@ func compareScript(t *testing.T, file string, script []byte) {
 // nothing.
 func TestScenariosFind(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	defer mutant.Set("")
 	for _, c := range scenarios() {

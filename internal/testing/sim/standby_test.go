@@ -19,7 +19,7 @@ func TestStandbySiteKeepsTheGuarantees(t *testing.T) {
 
 func TestStandbyFindsMutants(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	defer mutant.Set("")
 	for _, m := range mutant.Standby() {

@@ -1,5 +1,3 @@
-//go:build mutants
-
 package sim_test
 
 import (
@@ -18,7 +16,7 @@ import (
 )
 
 var (
-	budget = flag.Int("budget", 2000, "how many seeds a mutant may survive in TestMutants")
+	budget = flag.Int("budget", 0, "how many seeds a mutant may survive in TestMutants; 0 skips that test")
 	only   = flag.String("mutant", "", "the only mutants of TestMutants, with commas")
 	share  = flag.String("share", "1/1", "K/N makes TestMutants take the Kth of every N mutants")
 )
@@ -26,6 +24,12 @@ var (
 // TestMutants checks that the simulator finds every mutant within a budget of seeds, and that the first seeds
 // pass without a mutant. It prints how many seeds each one took.
 func TestMutants(t *testing.T) {
+	if *budget == 0 {
+		t.Skip("only in make test-mutants")
+	}
+	if !mutant.Enabled {
+		t.Fatal("this build lacks the mutants' overlay: run make test-mutants")
+	}
 	defer mutant.Set("")
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the runs are small and many
 	var nth, shares int

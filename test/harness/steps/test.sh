@@ -22,6 +22,13 @@ differential() {
 	long process_test ./clients/differential -timeout 0 -v -run "/$1" -programs "${PROGRAMS:-5000}" -seed "$SEED" -for "$2"
 }
 
+# with_mutants puts the mutants into all later builds, and sets $edited to the packages that have some. Run those builds
+# in the module test/: with -trimpath, each module would compile the product once more.
+with_mutants() {
+	edited=$("$GO" run ./internal/testing/mutant/mkoverlay)
+	export GOFLAGS="$GOFLAGS -overlay=$PWD/.cache/mutants/overlay.json"
+}
+
 # replay applies the recorded logs with a build for the architecture $1. If $2 is not empty, it is the emulator.
 replay() { GOARCH=$1 go_test ${2:+-exec "$2"} ./internal/broker/state -run 'TestReplay$' -logs "$PWD/.cache/replay"; }
 
@@ -116,24 +123,28 @@ forwarding) # random messages through random chains of routes, moves, bridges an
 mutants-short) # one of each kind of rule: durability, commit, redelivery, fencing, duplicates, liveness and time
 	some=log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared
 	some+=,one-way-node-keeps-its-epoch,leader-stays-forgotten,own-clock-before-a-majority
-	go_test -tags mutants ./internal/testing/sim -run TestScenariosFind -timeout 0
-	process_test -tags mutants ./guarantees/sim -run 'TestMutants$' -timeout 0 -v -budget 500 -mutant "$some"
+	with_mutants
+	# shellcheck disable=SC2086 # one word for each package
+	(cd test && run "$GO" build $edited)
+	process_test ../internal/testing/sim -run TestScenariosFind -timeout 0
+	process_test ./guarantees/sim -run 'TestMutants$' -timeout 0 -v -budget 500 -mutant "$some"
 	;;
 mutants-scripted)
+	with_mutants
 	export ONCEMQ_LONG=1
-	go_test -tags mutants ./internal/testing/sim/... -timeout 1h \
+	process_test ../internal/testing/sim ../internal/testing/sim/operators -timeout 1h \
 		-run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds|TestSchedulesFind'
-	go_test -tags mutants ./internal/cluster/replica -timeout 1h \
+	process_test ../internal/cluster/replica -timeout 1h \
 		-run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom'
-	go_test -tags mutants ./internal/broker/state -run 'TestSeededWorkersFindMutants|TestSendTestsFindMutants' \
-		-timeout 1h -v
-	go_test -tags mutants ./internal/broker/state -run TestOwnerTestsFindMutants
-	go_test -tags mutants ./internal/storage/repair -run TestRepairTestsFindMutants -timeout 1h
-	go_test -tags mutants ./internal/storage/kv -run TestValueFileTestsFindMutants -timeout 1h
-	go_test -tags mutants ./internal/storage/datadir -run TestCrashImagesFind -timeout 0 -v
+	process_test ../internal/broker/state -timeout 1h -v \
+		-run 'TestSeededWorkersFindMutants|TestSendTestsFindMutants|TestOwnerTestsFindMutants'
+	process_test ../internal/storage/repair -run TestRepairTestsFindMutants -timeout 1h
+	process_test ../internal/storage/kv -run TestValueFileTestsFindMutants -timeout 1h
+	process_test ../internal/storage/datadir -run TestCrashImagesFind -timeout 0 -v
 	;;
 mutants) # each of the simulator's, or only MUTANT, within BUDGET seeds
-	process_test -tags mutants ./guarantees/sim -run 'TestMutants$' -timeout 0 -v \
+	with_mutants
+	process_test ./guarantees/sim -run 'TestMutants$' -timeout 0 -v \
 		-budget "${BUDGET:-2000}" -mutant "${MUTANT:-}" -share "${MUTANT_SHARE:-1/1}"
 	;;
 guards) # breaks each statement of SECURITY.md; many tests then fail by waiting in vain, so they run side by side

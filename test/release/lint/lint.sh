@@ -111,7 +111,7 @@ lint_go() {
 
   # The runs above skip files that need one of the project's build tags.
   while read -r file; do
-    tag=$(sed -nE 's,^//go:build (.* )?(mutants|mangle|nextlevel)\b.*,\2,p' "$file")
+    tag=$(sed -nE 's,^//go:build (.* )?(mangle|nextlevel)\b.*,\2,p' "$file")
     [ -n "$tag" ] || continue
     dir=$(dirname "$file")
     module=$(module_of "$dir")

@@ -74,6 +74,24 @@ func TestNoFileImportsWhatIsBanned(t *testing.T) {
 	})
 }
 
+// The tests' tools, and above all their deliberate bugs, must not reach a release or distract a reader of the product.
+func TestProductKnowsNothingOfTheTestsTools(t *testing.T) {
+	eachGoFile(t, ".", func(file string, text []byte) {
+		if strings.HasSuffix(file, "_test.go") || strings.HasPrefix(file, "test/") ||
+			strings.HasPrefix(file, "internal/testing/") {
+			return
+		}
+		for _, spec := range must(parser.ParseFile(token.NewFileSet(), file, text, parser.ImportsOnly)).Imports {
+			if hasImport(module+"/internal/testing/...", strings.Trim(spec.Path.Value, `"`)) {
+				t.Errorf("%s must not import %s, which is only for tests", file, spec.Path.Value)
+			}
+		}
+		if strings.Contains(strings.ToLower(string(text)), "mutant") {
+			t.Errorf("%s mentions a mutant: write it as an edit in internal/testing/mutant", file)
+		}
+	})
+}
+
 // whyBanned returns the reason for which a file must not import a package, or "" if it may.
 func whyBanned(file, imported string) string {
 	if imported == pebbleFiles && hasFile(fileSystems, file) {

@@ -146,7 +146,7 @@ func TestVolumeThatIsLostWhileTheClusterFormsDoesNoHarm(t *testing.T) {
 
 func TestFormingFindsMutants(t *testing.T) {
 	if !mutant.Enabled {
-		t.Skip("only with -tags mutants")
+		t.Skip("only in make test-mutants-scripted")
 	}
 	defer mutant.Set("")
 	for _, m := range mutant.Forming() {
