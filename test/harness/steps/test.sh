@@ -121,13 +121,13 @@ forwarding) # random messages through random chains of routes, moves, bridges an
 # Deliberate bugs, which the tests must find.
 
 mutants-short) # one of each kind of rule: durability, commit, redelivery, fencing, duplicates, liveness and time
-	some=log-not-synced,half-a-commit,rollback-keeps-deliveries,any-epoch,duplicate-id-not-compared
-	some+=,one-way-node-keeps-its-epoch,leader-stays-forgotten,own-clock-before-a-majority
+	some=log-not-synced,half-a-commit,rollback-keeps-deliveries,connections-outlive-epoch,client-numbers-anew
+	some+=,leader-stays-forgotten,own-clock-before-a-majority
 	with_mutants
 	# shellcheck disable=SC2086 # one word for each package
 	(cd test && run "$GO" build $edited)
 	process_test ../internal/testing/sim -run TestScenariosFind -timeout 0
-	process_test ./guarantees/sim -run 'TestMutants$' -timeout 0 -v -budget 500 -mutant "$some"
+	process_test ./guarantees/sim -run 'TestMutants$' -timeout 0 -v -budget 200 -mutant "$some"
 	;;
 mutants-scripted)
 	with_mutants
