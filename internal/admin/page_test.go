@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestListsAreFilteredSortedAndPaged(t *testing.T) {
@@ -49,6 +50,7 @@ var rewrite = flag.Bool("rewrite", false, "regenerate docs/openapi.json and the 
 
 // The document is committed so that any change to the API or its permissions appears in code review.
 func TestOpenAPIIsCommitted(t *testing.T) {
+	testkit.CheckoutOnly(t)
 	const file = "../../docs/openapi.json"
 	now, err := json.MarshalIndent(openAPI(), "", " ")
 	if *rewrite {

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // declared is a package-level constant, variable or type.
@@ -136,6 +138,7 @@ func conditionsTable(t *testing.T) string {
 }
 
 func TestReferenceListsTheAdminAPIsErrorStatuses(t *testing.T) {
+	testkit.CheckoutOnly(t)
 	page, api := readText(t, repository+"/docs/reference/errors.md"), sourceText(t, "internal/admin")
 	for status := 400; status < 600; status++ {
 		name := strings.ReplaceAll(http.StatusText(status), " ", "")

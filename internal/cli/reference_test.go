@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the tables in docs/reference")
@@ -17,6 +18,7 @@ const repository = "../.."
 // TestReferenceIsCurrent compares the generated blocks of docs/reference with the code. The text around the blocks is
 // edited by hand.
 func TestReferenceIsCurrent(t *testing.T) {
+	testkit.CheckoutOnly(t)
 	for _, block := range []struct {
 		page, name string
 		generate   func(*testing.T) string

@@ -45,7 +45,7 @@ def on_files(files: Any, config: Any) -> None:
     """Adds everything in docs/, and the other pages that the index lists."""
     navigation = sections()
     config.nav = [{heading: entries} for heading, entries in navigation.items()]
-    paths = {path.relative_to(ROOT).as_posix() for path in (ROOT / "docs").rglob("*")}
+    paths = {path.relative_to(ROOT).as_posix() for path in (ROOT / "docs").rglob("*")} - {"docs/go.mod"}
     for entries in navigation.values():
         paths.update(path for entry in entries for path in entry.values())
     for path in sorted(paths):

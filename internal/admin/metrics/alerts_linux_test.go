@@ -49,6 +49,7 @@ func problemKinds(t *testing.T) (all []state.ProblemKind) {
 // Each kind of entry begins at minute 0 in a queue of its name. Promtool runs the shipped rules on the node's metrics.
 func TestEveryKindOfEntryRaisesAnAlertInTime(t *testing.T) {
 	t.Setenv("PATH", os.Getenv("PATH")+":"+must(filepath.Abs(root+".cache/bin")))
+	testkit.CheckoutOnly(t)
 	if _, err := exec.LookPath("promtool"); err != nil {
 		testkit.Lacks(t, "make setup installs promtool")
 	}

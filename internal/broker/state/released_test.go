@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // releasedLogs lists the files in testdata/logs. Each was recorded by the code of its release and must never be
@@ -42,6 +43,7 @@ var releasedLogs = map[string]struct {
 }
 
 func TestReleasedLogsAreUnchanged(t *testing.T) {
+	testkit.CheckoutOnly(t)
 	covered := map[uint32]bool{}
 	for name, want := range releasedLogs {
 		data, err := os.ReadFile(filepath.Join("testdata/logs", name))

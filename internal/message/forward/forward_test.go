@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the table into the manual")
 
 func TestReferenceShowsTheTable(t *testing.T) {
+	testkit.CheckoutOnly(t)
 	const path = "../../../docs/reference/forwarding.md"
 	text := []byte("-->\n\n| |")
 	for s := range Steps {

@@ -27,9 +27,10 @@ func TestGoPackagesAreKept(t *testing.T) {
 	breaks.Require(t, "go", changes, "restore it")
 }
 
-// publicModules returns the directories of a version's Go modules, except the test module.
+// publicModules returns the directories of a version's Go modules, except the test module. Those without a go.sum
+// have no code.
 func publicModules(t *testing.T, v version) []string {
-	files, err := filepath.Glob(filepath.Join(v.tree(t), "*", "go.mod"))
+	files, err := filepath.Glob(filepath.Join(v.tree(t), "*", "go.sum"))
 	check(t, err)
 	modules := []string{"."}
 	for _, file := range files {

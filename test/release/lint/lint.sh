@@ -63,10 +63,11 @@ files_since() {
     <(git ls-files -co --exclude-standard -- "${dirs[@]}" | sort)
 }
 
-# module_of prints the directory of the Go module that contains the directory $1.
+# module_of prints the directory of the Go module that contains the directory $1. A go.mod without a go.sum
+# only keeps its folder out of the module that users download.
 module_of() {
   local dir=$1
-  until [ -f "$dir/go.mod" ]; do dir=$(dirname "$dir"); done
+  until [ -f "$dir/go.sum" ]; do dir=$(dirname "$dir"); done
   echo "$dir"
 }
 

@@ -43,8 +43,9 @@ func TestNoModuleCallsVulnerableCode(t *testing.T) {
 	} else if err != nil {
 		t.Skipf("govulncheck has no database: %s cannot be reached", database)
 	}
-	// The modules in testdata are complete only while a test has generated their code.
-	files, err := exec.Command("git", "-C", root, "ls-files", "go.mod", "*/go.mod", ":!*/testdata/*").Output()
+	// The modules in testdata are complete only while a test has generated their code. Those without a go.sum
+	// have no code.
+	files, err := exec.Command("git", "-C", root, "ls-files", "go.sum", "*/go.sum", ":!*/testdata/*").Output()
 	testkit.Must(t, err)
 	if len(files) == 0 {
 		t.Fatal("git lists no module")

@@ -1,0 +1,3 @@
+// This file keeps the manual out of the Go module that users download.
+// Go leaves out each folder that has a go.mod.
+module github.com/oncemq/oncemq/docs
