@@ -165,7 +165,9 @@ dist-host: setup-dist
 	$(WITH) VERSION=$(VERSION) ARCHES=$$($(GO) env GOHOSTARCH) HELM=optional sh packaging/dist.sh
 
 test-packaging: dist-host setup-debian-utilities
+	@$(INSTALL) .cache/proton/libraries
 	$(WITH) bash packaging/check.sh
+	test/release/install/broker.sh dist
 	cd test && $(WITH) ONCEMQ_DIST="$(CURDIR)/dist" $(GO) test -count=1 -run TestPackaging ./release/compat
 	cd test && ONCEMQ_DEB="$$(realpath ../dist/*.deb)" $(GO) test -count=1 -run TestDebianPackage ./release/install
 

@@ -53,7 +53,7 @@ updates:
       - dependency-name: oncemq
 
   - package-ecosystem: pip
-    directories: [/python, /python/tests, /packaging/site, /examples/shop/payments, /test/guarantees/database]
+    directories: [/python, /python/tests, /packaging/s*, /examples/shop/payments, /test/guarantees/database]
     schedule: {interval: monthly}
     versioning-strategy: increase-if-necessary
     groups: {python: {patterns: ["*"]}}

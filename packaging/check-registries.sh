@@ -17,7 +17,10 @@ python3 -m venv "$work/python"
 "$work/python/bin/pip" install -q --disable-pip-version-check twine==7.0.0
 "$work/python/bin/twine" check --strict dist/*.whl
 
-npm publish --dry-run --loglevel warn "./dist/oncemq-npm-$version.tgz"
+packaging/publish.sh npm-folders "$work/npm"
+for package in "$work"/npm/* "./dist/oncemq-npm-$version.tgz"; do
+	npm publish --dry-run --loglevel warn --access public "$package"
+done
 
 .cache/containers/bin/helm lint --strict "dist/oncemq-$version.tgz"
 

@@ -17,17 +17,6 @@ for entry in oncemq-jms{,-javax}/OncemqConnectionFactory oncemq-junit/OncemqClus
 	python3 -m zipfile --list "dist/$jar-$version-sources.jar" | grep "$class.java" >/dev/null
 done
 
-# The wheel works by itself, outside the source tree.
-python=$PWD/.cache/proton/bin/python
-"$python" -m pip install -q --disable-pip-version-check --no-index --target "$work/python" dist/oncemq-*-py3-none-any.whl
-test -f "$work/python/oncemq/py.typed"
-env -C "$work/python" "$python" -S -c 'import oncemq.aio, oncemq.sql' # -S hides all other packages
-
-# So does the npm package.
-tar -xzf "dist/oncemq-npm-$version.tgz" -C "$work"
-test -f "$work/package/javascript/lib/index.d.ts"
-NODE_PATH=$PWD/.cache/stomp/node_modules env -C "$work/package" node -e 'require("oncemq").connect.name'
-
 dpkg-deb --extract dist/*_"$arch".deb "$work"
 oncemq=$work/usr/bin/oncemq
 test -s "$work/usr/share/man/man1/oncemq-queue-why.1.gz"

@@ -131,6 +131,7 @@ if [ "${HELM:-}" = optional ] && ! command -v helm >/dev/null; then echo "helm: 
 jars
 wheel
 packaging/npm.sh "$number" dist
+packaging/server/pack.sh "$number" dist
 rm -r $work
 cd dist
 sha256sum oncemq* | tee SHA256SUMS

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Publishes dist/ to one place: github, ghcr, central, pypi or npm. The release workflow runs it. A registry whose
-# credentials are not set is skipped. "publish.sh bundle FILE" only writes the unsigned bundle for Maven Central.
+# credentials are not set is skipped. "publish.sh bundle FILE" only writes the unsigned bundle for Maven Central,
+# and "publish.sh npm-folders DIR" only the broker's packages for npm.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 version=$(cat packaging/VERSION)
@@ -95,13 +96,34 @@ to_central() {
 
 to_pypi() {
 	requires PYPI_TOKEN
-	TWINE_USERNAME=__token__ TWINE_PASSWORD=$PYPI_TOKEN pipx run twine==7.0.0 upload --non-interactive dist/*.whl
+	TWINE_USERNAME=__token__ TWINE_PASSWORD=$PYPI_TOKEN pipx run twine==7.0.0 upload --non-interactive \
+		--skip-existing dist/*.whl
+}
+
+# npm_folders unpacks the broker's packages into $1, in the registry's form. There oncemq-server names versions, not
+# files. Only it keeps the command, because npm 10 removes a command that a skipped optional dependency also has.
+npm_folders() {
+	local file folder
+	for file in dist/oncemq-server-*.tgz; do
+		folder=$1/$(basename "$file" "-$version.tgz")
+		mkdir -p "$folder"
+		tar -xzf "$file" -C "$folder" --strip-components 1
+	done
+	sed -i "s/\"file:[^\"]*\"/\"$version\"/g" "$1/oncemq-server/package.json"
+	sed -i '/^  "bin":/d' "$1"/oncemq-server-*/package.json
 }
 
 # With trusted publishing, npm exchanges the job's OIDC token for its own. It uses NPM_TOKEN only if that fails.
 to_npm() {
 	[ "${NPM_TRUSTED_PUBLISHING:-}" = true ] || requires NPM_TOKEN
 	echo "${NPM_TOKEN:+//registry.npmjs.org/:_authToken=$NPM_TOKEN}" >"$work/npmrc"
+	npm_folders "$work/npm"
+	local folder
+	for folder in "$work"/npm/oncemq-server-* "$work/npm/oncemq-server"; do
+		# A repeated job skips what it has published.
+		[ -z "$(env -C "$folder" npm view ".@$version" version 2>/dev/null)" ] || continue
+		npm publish --userconfig "$work/npmrc" --access public "$folder"
+	done
 	npm publish --userconfig "$work/npmrc" --access public "./dist/oncemq-npm-$version.tgz"
 }
 
@@ -109,8 +131,9 @@ to_npm() {
 case ${1:-} in
 github | ghcr | central | pypi | npm) "to_$1" ;;
 bundle) bundle "$2" true ;;
+npm-folders) npm_folders "$2" ;;
 *)
-	echo "usage: publish.sh github|ghcr|central|pypi|npm, or publish.sh bundle FILE" >&2
+	echo "usage: publish.sh github|ghcr|central|pypi|npm, publish.sh bundle FILE, or publish.sh npm-folders DIR" >&2
 	exit 2
 	;;
 esac

@@ -28,5 +28,5 @@ copies 'oncemq-[a-z-]*</artifactId>\s*<version>' jms/pom.xml jms/*/pom.xml jms/s
 copies '\sversion = "' python/pyproject.toml
 copies '"version": "' package.json
 copies '\sversion: |appVersion: "?v' packaging/helm/Chart.yaml
-copies 'oncemq:v|oncemq[a-z-]*[_-]|version is ' docs/start/install.md docs/start/testing.md docs/clients/jms.md
+copies 'oncemq:v|oncemq[a-z-]*(x64)?[_-]|version is ' docs/start/install.md docs/start/testing.md docs/clients/jms.md
 exit $status

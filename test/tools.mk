@@ -46,9 +46,9 @@ lint-java: jms jms/spring/test/target/boot3/ready $(SPRING_EXAMPLES) spring-arte
 compat: $(BIN)/apidiff $(CACHE)/java/ready jms
 
 long: all spring long-clients $(CACHE)/brokers/ready spring-artemis debian-php $(PROTON)/drivers mysql \
-	$(CACHE)/integrations/ready orms shop debian-xfs
+	$(CACHE)/integrations/ready orms shop debian-xfs $(CACHE)/wheel/ready
 
-dist: $(BIN)/nfpm $(BIN)/cyclonedx-gomod helm jms $(PROTON)/ready $(STOMP)/ready
+dist: $(BIN)/nfpm $(BIN)/cyclonedx-gomod helm jms $(CACHE)/wheel/ready $(STOMP)/ready
 
 site: $(CACHE)/site-tools/ready
 
@@ -77,6 +77,11 @@ $(BIN)/nfpm:
 
 $(BIN)/cyclonedx-gomod:
 	$(WITH) GOARCH= $(GO) install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+
+$(CACHE)/wheel/ready: packaging/server/requirements.txt | $(PROTON)/ready
+	rm -rf $(@D)
+	$(PROTON)/bin/python $(PIP) --no-deps --target $(@D) -r $<
+	touch $@
 
 helm:
 	@test -x $(CACHE)/containers/bin/helm || ! command -v micromamba >/dev/null || \

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkOptions } from "./errors.js";
 import { freeAddress, Node } from "./testing-node.js";
@@ -12,6 +12,8 @@ export type { Cluster, Node };
 
 const PATIENCE_MS = 120_000;
 const POLL_MS = 20;
+const ADVICE = "put oncemq on the PATH, or set $ONCEMQ, or install the package oncemq-server from its file: " +
+  "https://github.com/oncemq/oncemq/blob/main/docs/start/install.md";
 
 export interface ClusterOptions {
   /**
@@ -19,7 +21,7 @@ export interface ClusterOptions {
    * roles and bridges.
    */
   definitions?: string;
-  /** The program. By default it is $ONCEMQ, or else oncemq on the PATH. */
+  /** The program. By default it is $ONCEMQ, then that of the package oncemq-server, then oncemq on the PATH. */
   binary?: string;
   /** Further arguments of `oncemq serve`. */
   flags?: string[];
@@ -31,10 +33,10 @@ export interface ClusterOptions {
  */
 export async function startCluster(size: number, options: ClusterOptions = {}): Promise<Cluster> {
   checkOptions(options, ["definitions", "binary", "flags"]);
-  const { definitions, binary = process.env.ONCEMQ || "oncemq", flags = [] } = options;
+  const { definitions, binary = process.env.ONCEMQ || packagedBinary() || "oncemq", flags = [] } = options;
   if (![1, 3, 5].includes(size)) throw new RangeError(`a cluster has 1, 3 or 5 nodes, not ${size}`);
   const { error } = spawnSync(binary, ["version"]);
-  if (error) throw new Error(`cannot run ${binary}: put oncemq on the PATH, or set $ONCEMQ`, { cause: error });
+  if (error) throw new Error(`cannot run ${binary}: ${ADVICE}`, { cause: error });
   const peers: string[] = [];
   for (let id = 1; id <= size; id++) peers.push(`${id}=${await freeAddress()}`);
   const serve = [binary, "serve", "--dev", "--peers", peers.join(), ...flags];
@@ -49,6 +51,22 @@ export async function startCluster(size: number, options: ClusterOptions = {}): 
   for (const node of nodes) node.start();
   await cluster.ready().catch((cause) => cluster.close().then(() => Promise.reject(cause)));
   return cluster;
+}
+
+/** Returns the program in this platform's package. Killing the launcher of oncemq-server would leave the node alive. */
+function packagedBinary(): string | undefined {
+  const paths = [process.cwd(), __dirname];
+  const launcher = findPackage("oncemq-server", paths);
+  if (launcher) paths.unshift(dirname(launcher)); // with pnpm, only it can see its dependencies
+  return findPackage(`@oncemq/server-${process.platform}-${process.arch}`, paths);
+}
+
+function findPackage(name: string, paths: string[]): string | undefined {
+  try {
+    return require.resolve(name, { paths });
+  } catch {
+    return undefined;
+  }
 }
 
 /** The nodes of a test. Each wait throws after two minutes, or if a node has ended by itself. */

@@ -9,6 +9,7 @@ With pytest, use the fixtures of oncemq.pytest_plugin instead.
 
 import contextlib
 import http.client
+import importlib.metadata
 import itertools
 import json
 import os
@@ -117,18 +118,21 @@ class Cluster:
     ) -> None:
         """Start 1, 3 or 5 nodes, and wait until they are ready. The caller must close the cluster.
 
-        binary defaults to $ONCEMQ, or else to oncemq on the PATH. flags are added to "oncemq serve". With dev, clients
-        need no login. timeout is the most seconds that a method waits.
+        binary defaults to $ONCEMQ, then to the program of the package oncemq-server, then to oncemq on the PATH. flags
+        are added to "oncemq serve". With dev, clients need no login. timeout is the most seconds that a method waits.
 
         definitions is a file for "oncemq def apply". A node applies it at each start, before it admits clients, and
         skips its users, roles and bridges. It needs dev. A bad file raises RuntimeError.
         """
         if nodes not in (1, 3, 5):
             raise ValueError(f"a cluster has 1, 3 or 5 nodes, not {nodes!r}")
-        wanted = os.fspath(binary or os.environ.get("ONCEMQ") or "oncemq")
+        wanted = os.fspath(binary or os.environ.get("ONCEMQ") or _packaged_binary() or "oncemq")
         found = shutil.which(wanted)
         if not found:
-            raise FileNotFoundError(f"cannot find the program {wanted!r}: put oncemq on the PATH, or set $ONCEMQ")
+            raise FileNotFoundError(
+                f"cannot find the program {wanted!r}: put oncemq on the PATH, or set $ONCEMQ, or install the package "
+                "oncemq-server from its file: https://github.com/oncemq/oncemq/blob/main/docs/start/install.md"
+            )
         self._binary = os.path.abspath(found)
         self._timeout = timeout
         self._directory = Path(tempfile.mkdtemp(prefix="oncemq-"))
@@ -244,6 +248,17 @@ class Cluster:
                 raise TimeoutError(f"waited {self._timeout:g} s until {what}; is a majority running?")
             time.sleep(0.02)
         return found
+
+
+def _packaged_binary() -> str | None:
+    """Return the program of the package oncemq-server, whose folder need not be on the PATH."""
+    for package in importlib.metadata.distributions(name="oncemq-server"):
+        name = "oncemq.exe" if sys.platform == "win32" else "oncemq"
+        # "pip install --target" moves the program to bin, and does not correct the package's list of files.
+        for file in [f"bin/{name}", *(file for file in package.files or [] if file.name == name)]:
+            if found := shutil.which(str(package.locate_file(file))):
+                return found
+    return None
 
 
 def _environ() -> dict[str, str]:

@@ -2,4 +2,6 @@
 //
 // The Go tests fetch the working tree from a local git repository that has no tags, into modules
 // outside the checkout. Nothing contacts GitHub; dependencies come from the module cache or the proxy.
+//
+// broker.sh and platforms.sh check the packages that bring the broker to pip and npm.
 package install

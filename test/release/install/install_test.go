@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/localcluster"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/test/harness/checkout"
+	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 const module = "github.com/oncemq/oncemq"
@@ -62,6 +64,13 @@ func TestDebianPackageRunsTheDemo(t *testing.T) {
 	root := t.TempDir()
 	environment{}.run(t, root, "dpkg-deb", "--extract", deb, ".")
 	runDemo(t, filepath.Join(root, "usr", "bin", "oncemq"))
+}
+
+func TestEachPlatformGetsItsBroker(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	cluster.NeedSetup(t, "../../../.cache/wheel/ready")
+	t.Log(environment{}.run(t, ".", "./platforms.sh"))
 }
 
 // runDemo runs the demo, which exits with an error if a message is lost or duplicated.

@@ -14,7 +14,8 @@ cp -r "$root/internal/console/web" web
 mkdir tools
 cp "$root"/test/operations/console/browser/*.js "$root"/test/release/lint/*.js tools/
 mkdir npm
-programs=(examples/javascript javascript/test test/clients/{javascript,leftovers,stomp} test/guarantees/{database,workers})
+programs=(examples/javascript javascript/test test/clients/{javascript,leftovers,stomp} test/guarantees/{database,workers}
+  packaging/server)
 (cd "$root" && find "${programs[@]}" -maxdepth 1 -name '*.js' -exec cp --parents -t "$work/npm" {} +)
 (cd "$root" && cp -r --parents package.json javascript/{src,tsconfig.json} "$work/npm")
 for folder in examples javascript/test test; do echo '{"type": "module"}' >npm/$folder/package.json; done
