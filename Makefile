@@ -169,6 +169,9 @@ test-packaging: dist-host setup-debian-utilities
 	$(WITH) bash packaging/check.sh
 	test/release/install/broker.sh dist
 	cd test && $(WITH) ONCEMQ_DIST="$(CURDIR)/dist" $(GO) test -count=1 -run TestPackaging ./release/compat
+
+.PHONY: test-deb
+test-deb: deb
 	cd test && ONCEMQ_DEB="$$(realpath ../dist/*.deb)" $(GO) test -count=1 -run TestDebianPackage ./release/install
 
 # What a release records for later ones. packaging/releasing.md says when.

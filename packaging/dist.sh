@@ -105,7 +105,8 @@ jars() {
 wheel() {
 	cp -R python $work/python
 	sed -i "s/^version = .*/version = \"$number\"/" $work/python/pyproject.toml
-	.cache/proton/bin/python -m pip wheel -q --disable-pip-version-check --no-deps --wheel-dir dist $work/python
+	PYTHONPATH=$PWD/.cache/wheel .cache/proton/bin/python -m pip wheel -q --disable-pip-version-check --no-deps \
+		--no-build-isolation --check-build-dependencies --wheel-dir dist $work/python
 	chmod 644 dist/*.whl # it was a temporary file
 }
 

@@ -11,10 +11,8 @@ cp javascript/README.md "$work"
 sed "s/\"version\": .*/\"version\": \"$1\",/" package.json >"$work/package.json"
 ln -s "$root/.cache/stomp/node_modules" "$work"
 cd "$work"
-node_modules/.bin/tsc --project javascript
-# A declaration that names an internal type would fail in a program that checks its libraries.
-node_modules/.bin/tsc --noEmit --skipDefaultLibCheck --strict --module nodenext --target es2022 --types node \
-	javascript/lib/index.d.ts
+# "make lint" checks the types, and test/clients/javascript/install.sh the declarations.
+node_modules/.bin/tsc --project javascript --noCheck
 npm pkg delete scripts devDependencies # only an installation from git needs them
 npm pack --silent >&2
 mv oncemq-*.tgz "$target/oncemq-npm-$1.tgz"

@@ -58,7 +58,7 @@ func TestDebianPackageRunsTheDemo(t *testing.T) {
 	t.Parallel()
 	deb := os.Getenv("ONCEMQ_DEB")
 	if deb == "" {
-		t.Skip(`skipped: "make test-packaging" builds the package and runs this test`)
+		t.Skip(`skipped: "make test-deb" builds the package and runs this test`)
 	}
 	// The package is unpacked, because installing it would add a user and a service to this machine.
 	root := t.TempDir()
