@@ -59,7 +59,7 @@ func TestSimulatedTimeComesFromPackageBubble(t *testing.T) {
 	})
 }
 
-var importsSimulatedTime = regexp.MustCompile(`(?m)^\t"(testing/synctest|.*/testkit/bubble)"$`)
+var importsSimulatedTime = regexp.MustCompile(`(?m)^\t"(testing/synctest|.*/testing/bubble)"$`)
 
 // A test may sleep if its time is simulated.
 func TestTestsDoNotSleep(t *testing.T) {
