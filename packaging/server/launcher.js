@@ -9,7 +9,8 @@ let program;
 try {
   program = require.resolve(name);
 } catch {
-  console.error(`oncemq: the optional dependency ${name} is not installed. See ${require("./package.json").homepage}`);
+  console.error(`oncemq: the optional dependency ${name} is not installed. See ` +
+    "https://github.com/oncemq/oncemq/blob/main/docs/start/install.md#with-pip-or-npm");
   process.exit(1);
 }
 
@@ -19,4 +20,4 @@ const inTerminal = [0, 1, 2].some(isatty);
 process.on("SIGINT", () => inTerminal || child.kill("SIGINT"));
 process.on("SIGTERM", () => child.kill("SIGTERM"));
 process.on("SIGHUP", () => child.kill("SIGHUP"));
-child.on("exit", (status, signal) => process.exit(signal ? 128 + constants.signals[signal] : status));
+child.on("exit", (status, signal) => process.exit(signal ? 128 + constants.signals[signal] : Number(status)));

@@ -255,7 +255,7 @@ def _packaged_binary() -> str | None:
     for package in importlib.metadata.distributions(name="oncemq-server"):
         name = "oncemq.exe" if sys.platform == "win32" else "oncemq"
         # "pip install --target" moves the program to bin, and does not correct the package's list of files.
-        for file in [f"bin/{name}", *(file for file in package.files or [] if file.name == name)]:
+        for file in [f"bin/{name}", *(str(file) for file in package.files or [] if file.name == name)]:
             if found := shutil.which(str(package.locate_file(file))):
                 return found
     return None
