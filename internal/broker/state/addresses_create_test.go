@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // commitCreating returns a transaction that sends to n new queues.
@@ -17,6 +18,7 @@ func (p *peer) commitCreating(n int) *command.Commit {
 }
 
 func TestTransactionCreatesMoreAddressesThanItsEntryHasPositions(t *testing.T) {
+	testkit.Slow(t)
 	const queues = command.MaxPosition + 10
 	for _, level := range []uint32{command.Level5, command.Level6} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {

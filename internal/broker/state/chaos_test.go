@@ -16,9 +16,11 @@ import (
 	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
+const fastChaosSeeds = 8
+
 var (
 	chaosFrom  = flag.Uint64("chaos.seed", 0, "the first seed of TestChaos")
-	chaosSeeds = flag.Uint64("chaos.seeds", testkit.ByForm[uint64](20, 200), "how many seeds it runs")
+	chaosSeeds = flag.Uint64("chaos.seeds", testkit.ByForm[uint64](fastChaosSeeds, 200), "how many seeds it runs")
 	chaosFor   = flag.Duration("chaos.for", 0, "how long it runs, in place of a number of seeds")
 	chaosTrace = flag.Bool("chaos.trace", false, "print its commands, and run all checks after every entry")
 )
@@ -30,11 +32,15 @@ const seedBytes = 12_000
 // machine that is loaded from the stored keys is equal to the original and behaves the same.
 func TestChaos(t *testing.T) {
 	var seeds, entries, failed, cutShort uint64
+	everyEntry := uint64(4)
+	if *chaosFor == 0 && *chaosSeeds == fastChaosSeeds {
+		everyEntry = 1
+	}
 	for start := time.Now(); time.Since(start) < *chaosFor || *chaosFor == 0 && seeds < *chaosSeeds; seeds++ {
 		seed := *chaosFrom + seeds
 		c := newChaos(t, randomBytes(seed, seedBytes), nil)
 		// Checking every entry costs ten times as much, so only a few seeds do, among them the first.
-		if seed%400 < 4 && !c.deep {
+		if seed%400 < everyEntry && !c.deep {
 			c.checkEvery = 1
 		}
 		if err := c.play(); err != nil {
@@ -161,7 +167,7 @@ func usesOf(x command.Command) map[string]bool {
 }
 
 func FuzzCommands(f *testing.F) {
-	for seed := range uint64(20) {
+	for seed := range testkit.ByForm[uint64](5, 20) {
 		f.Add(randomBytes(seed, 400))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // The counted memory must be between 1 and 2.5 times the real use. Counting too little lets nodes run out of
@@ -13,6 +14,7 @@ import (
 // double as they grow. Each case fills a machine with one kind of object, and compares the count with the heap
 // that is freed with the machine.
 func TestCountedMemoryCoversRealUse(t *testing.T) {
+	testkit.Slow(t)
 	const many = 20_000
 	for _, tt := range []struct {
 		name string

@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // allowForwards has each node report space for that many more bytes of forwards.
@@ -28,6 +29,7 @@ func withFullDisks(t *testing.T, policy ...command.PolicyValue) *peer {
 }
 
 func TestOnlyExpiriesWaitForDiskSpaceAlsoWhenPagedOut(t *testing.T) {
+	testkit.Slow(t)
 	const n = 100
 	p := withFullDisks(t)
 	p.policy("#", number(command.RedeliveryDelay, 2000))

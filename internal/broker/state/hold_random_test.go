@@ -26,6 +26,7 @@ type holdGame struct {
 
 // Every entry is also checked against a machine that is loaded from disk, and one that pages all messages out.
 func TestNothingPassesAMessageOnHoldWhateverHappens(t *testing.T) {
+	testkit.Slow(t)
 	for seed := range testkit.Count[uint64](1, 40, 400) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			forEachReader(t, func(p *peer) {

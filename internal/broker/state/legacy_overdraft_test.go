@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // withoutOverdraft is like withFullDisks at feature level 7, once the overdraft is used up.
@@ -47,6 +48,7 @@ func TestAFewBadMessagesDoNotStopTheSubscribersOfFullDisksAtLevel7(t *testing.T)
 }
 
 func TestConsumerWaitsBehindAnExpiredMessageAtLevel7(t *testing.T) {
+	testkit.Slow(t)
 	p := withoutOverdraft(t, text(command.ExpiryAddress, "expired"))
 	p.send("t", expiringNote(), note("new"))
 	p.tick(1000)
@@ -90,6 +92,7 @@ func TestRejectionThatTheDisksCannotTakeIsNotConfirmedAtLevel7(t *testing.T) {
 }
 
 func TestExpiredMessageLeavesItsBackOffOnceTheDisksHaveSpaceAtLevel7(t *testing.T) {
+	testkit.Slow(t)
 	p := withoutOverdraft(t, text(command.ExpiryAddress, "expired"))
 	p.policy("#", number(command.RedeliveryDelay, hour))
 	p.allowForwards(1 << 20)

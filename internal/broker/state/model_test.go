@@ -355,12 +355,12 @@ func (g *rig) compare() {
 }
 
 // Eighteen seeds have each combination of selectors, priorities and groups.
-var modelSeeds = flag.Int("model", testkit.ByNight(18, 72), "seeds of TestAgainstModel")
+var modelSeeds = flag.Int("model", testkit.ByNight(18, 72), "seeds of TestAgainstModel; the fast form runs every fifth")
 
 // The queue delivers the same messages as the naive model, in the same order, and each message is in exactly
 // one place (C11, C13).
 func TestAgainstModel(t *testing.T) {
-	for seed := range uint64(*modelSeeds) {
+	for seed := uint64(0); seed < uint64(*modelSeeds); seed += testkit.ByForm[uint64](5, 1) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			g := &rig{
 				testBroker: newBroker(t), r: rand.New(rand.NewPCG(seed, 7)),

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // A node's records are applied only in unbroken sequence. [1.1]
@@ -133,6 +134,7 @@ func TestPartsOfTwoCommandsAreNotJoined(t *testing.T) {
 
 // A transaction of 64 MiB commits in one entry.
 func TestLargeCommit(t *testing.T) {
+	testkit.Slow(t)
 	b := newBroker(t)
 	b.noTwin = true
 	p := b.connect(1, "p")

@@ -122,6 +122,7 @@ func (b *testBroker) wantResident(limit int) {
 }
 
 func TestDeepBacklogIsNotResident(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	const many = 3000
 	for name, fill := range backlogs {
@@ -169,6 +170,7 @@ func TestBacklogCostsNoMoreWhenItFails(t *testing.T) {
 
 // The difference between two depths leaves out what a machine takes anyway.
 func TestCountedMemoryCoversPagedBacklogs(t *testing.T) {
+	testkit.Slow(t)
 	const many = 32_000
 	fast := []string{"due, with priorities, groups and a TTL", "subscription in back-off"}
 	for name, fill := range backlogs {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // pagingTwin follows a testBroker's machine, which keeps all messages in memory, with a cache of about one
@@ -53,6 +54,7 @@ func (w *pagingTwin) follow(b *testBroker, apply func(*Machine, Changes) ([]comm
 }
 
 func TestBudgetCountsOnlySummariesOfDeepBacklog(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	b := newBrokerAt(t, command.Level2)
 	b.recording, b.noTwin = nil, true

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func (m *Machine) dumpBranches(p func(string, ...any)) {
@@ -165,6 +166,7 @@ func TestHeuristicOutcomeIsKeptUntilToldOrForgotten(t *testing.T) {
 
 // One entry decides only a limited number of large branches, and a user can keep only a limited number.
 func TestBranchesAreBounded(t *testing.T) {
+	testkit.Slow(t)
 	p, _ := prepared(t)
 	p.noTwin = true
 	large := command.Commit{Sends: slices.Repeat([]command.TxSend{send("out", "m")}, 6000)}

@@ -8,6 +8,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/message/forward"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestSendDeliverAccept(t *testing.T) {
@@ -371,6 +372,7 @@ func TestQueueNames(t *testing.T) {
 
 // No entry exceeds its budget of steps. The remaining work follows in later entries, and keeps the order.
 func TestLargeWorkIsAJob(t *testing.T) {
+	testkit.Slow(t)
 	b := newBroker(t)
 	b.noTwin = true
 	p := b.connect(1, "p")

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // recording is a recorded log: the applied entries, and the digest after each. The recordings of the releases
@@ -269,30 +270,43 @@ func TestRecord(t *testing.T) {
 
 // The recorded logs of the releases must still give the same digests, on every architecture. [7.1]
 func TestReplay(t *testing.T) {
+	testkit.Slow(t)
 	for _, dir := range []string{"testdata/logs", *logsIn} {
 		names, err := filepath.Glob(filepath.Join(dir, "*.log.gz"))
 		if err != nil || dir != "" && dir == *logsIn && len(names) == 0 {
 			t.Fatalf("no recordings in %s: %v", dir, err)
 		}
 		for _, name := range names {
-			t.Run(strings.TrimSuffix(filepath.Base(name), ".log.gz"), func(t *testing.T) {
-				f, err := os.Open(name)
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer f.Close()
-				z, err := gzip.NewReader(f)
-				if err != nil {
-					t.Fatal(err)
-				}
-				data, err := io.ReadAll(z)
-				if err != nil {
-					t.Fatal(err)
-				}
-				t.Logf("%d entries", replay(t, data).entries)
-			})
+			t.Run(strings.TrimSuffix(filepath.Base(name), ".log.gz"), func(t *testing.T) { replayFile(t, name) })
 		}
 	}
+}
+
+// This is the sample of TestReplay that also runs under -short.
+func TestRandomLogOfTheReleasedLevelReplays(t *testing.T) {
+	testkit.CheckoutOnly(t)
+	for name, log := range releasedLogs {
+		if log.level == command.ReleasedLevel && !strings.Contains(name, "scenarios") {
+			replayFile(t, filepath.Join("testdata/logs", name))
+		}
+	}
+}
+
+func replayFile(t *testing.T, name string) {
+	f, err := os.Open(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	z, err := gzip.NewReader(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := io.ReadAll(z)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%d entries", replay(t, data).entries)
 }
 
 // A replay fails if a digest differs from the recorded one.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var (
@@ -42,6 +43,7 @@ func TestMessageIsRetriedForAnHourByDefaultWhileItsGroupWaits(t *testing.T) {
 			if p.isLooping() {
 				p.Fatalf("attempt %d counts as a loop", attempts)
 			}
+			p.noTwin = !testkit.Long() && attempts > redeliveryLimit+2 && attempts < 73 // the attempts between are alike
 			p.awaitRetry()
 			p.wantDispatched("1:a1", "1:a2")
 			held := p.refs()
@@ -372,5 +374,5 @@ func (c *crew) judgeTurns() {
 }
 
 func TestOutageMakesNoDeadLetterAndKeepsTheOrderByDefault(t *testing.T) {
-	eachWorkerSeed(t, playOutage)
+	eachWorkerSeed(t, 3, playOutage)
 }

@@ -283,7 +283,7 @@ func TestPrefetchBehindFailuresIsNoLoopButReleasingForEverIs(t *testing.T) {
 }
 
 // Every entry is also applied to a reloaded state, whose indexes are built differently.
-func TestDueRetriesMixWithOtherFeatures(t *testing.T) { eachWorkerSeed(t, playMixedRetries) }
+func TestDueRetriesMixWithOtherFeatures(t *testing.T) { eachWorkerSeed(t, 4, playMixedRetries) }
 
 func playMixedRetries(t *testing.T, seed uint64) (faults []string) {
 	rng := rand.New(rand.NewPCG(seed, 1))

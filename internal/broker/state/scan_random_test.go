@@ -15,8 +15,9 @@ import (
 // Feature level 4 evaluates every selector on every message. A cluster that leaves that level at any point must go on
 // to deliver the same messages to the same links.
 func TestIndexedSelectorsDeliverWhatScansDeliver(t *testing.T) {
+	testkit.Slow(t)
 	const operations = 250
-	for seed := range testkit.ByNight(9, 40) {
+	for seed := range testkit.Count(3, 9, 40) {
 		scanned, indexed := newSelectorRun(t, seed), newSelectorRun(t, seed)
 		indexed.noTwin = seed >= testkit.ByNight(1, 2)
 		for n := range operations {

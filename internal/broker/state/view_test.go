@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // A reader cannot change the state, either by calling a method of the view or by writing to its results.
 func TestViewChangesNothing(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range testkit.ByForm[uint64](2, 6) {
 		c := newChaos(t, randomBytes(seed, 4000), nil)
 		c.checkEvery = 0
 		for step := 0; len(c.bytes) > 0; step++ {

@@ -280,11 +280,12 @@ func (c *crew) judgeLateMessage(slow int64) {
 	}
 }
 
-func eachWorkerSeed(t *testing.T, play func(*testing.T, uint64) []string) {
+// eachWorkerSeed plays fastSeeds seeds in the fast form, and many in the long form.
+func eachWorkerSeed(t *testing.T, fastSeeds int, play func(*testing.T, uint64) []string) {
 	t.Parallel()
 	seeds := *workerSeeds
 	if seeds == 0 {
-		seeds = testkit.ByForm(20, 500)
+		seeds = testkit.ByForm(fastSeeds, 500)
 	}
 	for seed := *workerSeed; seed < *workerSeed+uint64(seeds); seed++ {
 		if faults := play(t, seed); faults != nil {
@@ -293,10 +294,10 @@ func eachWorkerSeed(t *testing.T, play func(*testing.T, uint64) []string) {
 	}
 }
 
-func TestStuckConsumerCollectsNoGroups(t *testing.T) { eachWorkerSeed(t, playStuckWorker) }
+func TestStuckConsumerCollectsNoGroups(t *testing.T) { eachWorkerSeed(t, 10, playStuckWorker) }
 
 func TestRetriesGetAMinorShareOfTheTimeAndAllThatIsSpare(t *testing.T) {
-	eachWorkerSeed(t, playFailingBank)
+	eachWorkerSeed(t, 6, playFailingBank)
 }
 
 func TestSeededWorkersFindMutants(t *testing.T) {
