@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,8 +20,12 @@ import (
 	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
+// fastImages is enough for the script to reach every kind of step.
+const fastImages = 1000
+
 var (
-	images    = flag.Int64("images", 3000, "how many crash images TestCrashImages looks at")
+	images = flag.Int64("images", testkit.ByForm[int64](fastImages, 3000),
+		"how many crash images TestCrashImages looks at")
 	imageSeed = flag.Uint64("seed", 1, "the seed of the first simulation of TestCrashImages")
 )
 
@@ -33,7 +36,7 @@ var (
 // operation in flight, in the log, hard state, state, generation, identity and voters (faults 37 to 43, 51, 76;
 // C14, [6.1], [6.2]). For a longer run, use make test-crash-images IMAGES=100000.
 func TestCrashImages(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the many starts create much short-lived garbage
+	testkit.Slow(t)
 	began := time.Now()
 	sims, total, seen, err := crashImages(*imageSeed, *images)
 	testkit.Must(t, err)
@@ -41,7 +44,7 @@ func TestCrashImages(t *testing.T) {
 		"append", "conflict", "cut", "flush", "compact", "install", "renew", "restart", "crash", "voters", "reserve",
 		"offer", "link a value file", "remove a value file",
 	} {
-		if seen[what] == 0 && *images >= 3000 {
+		if seen[what] == 0 && *images >= fastImages {
 			t.Errorf("step %s never ran; the script covers too little", what)
 		}
 	}

@@ -94,7 +94,8 @@ func (c *logCrasher) crash(op string) {
 // After a crash at any file operation, the log opens with all acknowledged entries, and all or nothing of the
 // append in flight (faults 37–43; C14).
 func TestCrashEverywhere(t *testing.T) {
-	for seed := range testkit.ByForm[uint64](2, 6) {
+	testkit.Slow(t)
+	for seed := range testkit.ByForm[uint64](1, 6) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
 			c := &logCrasher{t: t, mem: vfs.NewCrashableMem(), nested: true}

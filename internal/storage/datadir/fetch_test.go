@@ -33,6 +33,7 @@ func flip(t *testing.T, fs fsys.FS, path string, offset int64) {
 // A corrupt byte is found before anything is installed, whether it changed in transit or was already wrong when
 // the source computed the checksums.
 func TestFetchDetectsCorruptFiles(t *testing.T) {
+	testkit.Slow(t)
 	places := testkit.ByForm[int64](2, 8) // in each file
 	for name, sumAgain := range map[string]bool{"on the way": false, "at the source": true} {
 		t.Run(name, func(t *testing.T) {

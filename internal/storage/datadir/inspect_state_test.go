@@ -107,9 +107,9 @@ func TestInspectFindsFlips(t *testing.T) {
 		if i := strings.IndexByte(base, '-'); i > 0 {
 			kind = base[:i]
 		}
-		times := 40
+		times := testkit.ByForm(8, 40)
 		if kind == ".sst" {
-			times = 5 // Pebble spends a long time searching for the flipped bit
+			times = testkit.ByForm(1, 5) // Pebble spends a long time searching for the flipped bit
 		}
 		for range times {
 			fs := testdisk.CrashFS(mem, 1, 100)

@@ -44,10 +44,19 @@ func newSource(t *testing.T) *dirtest.Source {
 	return src
 }
 
+// crashPercents says how much of the unsynced data each image of a moment keeps.
+var crashPercents = []int{0, 100, 50, 50, dirtest.Killed}
+
+// imageStride lets the fast form check one or two images of each moment, of each kind in turn.
+func imageStride() int { return testkit.ByForm(3, 1) }
+
+func skipsImage(n int, op string) bool { return n%imageStride() != 0 && op != "at the end" }
+
 // After each file operation of fetching and installing a checkpoint, the process is killed, or the power fails
 // with none, half or all of the unsynced data kept. A start finds the old or the new generation intact, term
 // and vote never go back, and the fetch can be completed (faults 51, 76; [6.2]).
 func TestCrashWhileInstalling(t *testing.T) {
+	testkit.Slow(t)
 	src := newSource(t)
 	mem := vfs.NewCrashableMem()
 	fs := &testdisk.WatchedFS{FS: mem}
@@ -58,8 +67,10 @@ func TestCrashWhileInstalling(t *testing.T) {
 	crash := func(op string) {
 		mu.Lock()
 		defer mu.Unlock()
-		for i, percent := range []int{0, 100, 50, 50, dirtest.Killed} {
-			images++
+		for i, percent := range crashPercents {
+			if images++; skipsImage(images, op) {
+				continue
+			}
 			where := fmt.Sprintf("image %d (%s), %d %%", images, op, percent)
 			clone := dirtest.CrashImage(t, mem, uint64(images), percent)
 			o, err := dirtest.Start(clone)
@@ -114,7 +125,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 	if isNew, err := o.CheckGeneration(old, src.Values); err != nil || !isNew {
 		t.Fatalf("at the end: new %v, %v", isNew, err)
 	}
-	if olds < 100 || news < 20 {
+	if olds < 100/imageStride() || news < 20/imageStride() {
 		t.Errorf("%d images were the old generation, %d the new one: too few", olds, news)
 	}
 	for _, name := range []string{datadir.FetchName, datadir.CheckpointName, wal.DirName, kv.DirName} {

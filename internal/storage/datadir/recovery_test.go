@@ -23,6 +23,7 @@ import (
 // checkpoint. Once marked, the directory is either still marked and has all its old files, or recovered with
 // the confirmed term and vote. The node can never vote from the old data (C14).
 func TestCrashWhileInstallingAConfirmedCheckpoint(t *testing.T) {
+	testkit.Slow(t)
 	src := newSource(t)
 	mem := vfs.NewCrashableMem()
 	fs := &testdisk.WatchedFS{FS: mem}
@@ -35,8 +36,10 @@ func TestCrashWhileInstallingAConfirmedCheckpoint(t *testing.T) {
 	crash := func(op string) {
 		mu.Lock()
 		defer mu.Unlock()
-		for _, percent := range []int{0, 100, 50, 50, dirtest.Killed} {
-			images++
+		for _, percent := range crashPercents {
+			if images++; skipsImage(images, op) {
+				continue
+			}
 			clone := dirtest.CrashImage(t, mem, uint64(images), percent)
 			o, err := dirtest.Start(clone)
 			loss := storage.Loss(0)
@@ -80,7 +83,7 @@ func TestCrashWhileInstallingAConfirmedCheckpoint(t *testing.T) {
 		t.Errorf("%v, and %v is left", d.CorruptionCause(), left)
 	}
 	_ = d.Close()
-	if olds < 100 || news < 20 {
+	if olds < 100/imageStride() || news < 20/imageStride() {
 		t.Errorf("%d images were corrupt, %d recovered: too few", olds, news)
 	}
 }

@@ -54,6 +54,7 @@ func setTerm(m *datadir.Manifest, _ *kv.State) error {
 }
 
 func TestStorageWorksDespiteHarmlessErrors(t *testing.T) {
+	testkit.Slow(t)
 	link, reserve := kinds(errorfs.OpLink), kinds(errorfs.OpFilePreallocate)
 	interruptible := kinds(errorfs.OpFilePreallocate, errorfs.OpFileSyncData, errorfs.OpFileSyncTo, errorfs.OpLock,
 		errorfs.OpGetDiskUsage)
@@ -132,8 +133,10 @@ func readAll(files fsys.FS) (errs []error) {
 	return errs
 }
 
-// Each read in turn fails once. A node that took the error for corruption would give up data that is intact.
+// Each read in turn fails once, or every third in the fast form. A node that took the error for corruption would give
+// up data that is intact.
 func TestOnlyErrorsAboutTheDataCountAsCorruption(t *testing.T) {
+	testkit.Slow(t)
 	intact := vfs.NewCrashableMem()
 	b := dirtest.OpenBulk(t, intact, "/data")
 	b.Insert(0, 4)
@@ -148,7 +151,8 @@ func TestOnlyErrorsAboutTheDataCountAsCorruption(t *testing.T) {
 	}
 	harmless := []syscall.Errno{syscall.EMFILE, syscall.ENOMEM, syscall.EACCES, syscall.ESTALE}
 	unreadable, corrupt := 0, 0
-	for nth, more := int32(1), true; more; nth++ {
+	stride := testkit.ByForm(3, 1)
+	for nth, more := int32(1), true; more; nth += int32(stride) {
 		var err error
 		errno := harmless[int(nth)%len(harmless)]
 		if more, err = failNth(nth, errno); errors.Is(err, storage.ErrCorrupt) || !more && err != nil {
@@ -163,7 +167,7 @@ func TestOnlyErrorsAboutTheDataCountAsCorruption(t *testing.T) {
 			}
 		}
 	}
-	if unreadable < 50 || corrupt < 5 {
+	if unreadable < 50/stride || corrupt < 5/stride {
 		t.Errorf("only %d reads were reported as unreadable, and %d with EIO as corrupt", unreadable, corrupt)
 	}
 }
