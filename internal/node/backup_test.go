@@ -142,6 +142,7 @@ func wantTexts(t *testing.T, s *oncemq.Session, queue string, redelivered int, w
 // restored as three nodes. Messages and users survive, and unsettled messages are redelivered. Changes after
 // the backup are absent, and transactions of the old timeline report Expired.
 func TestBackupRestoresIntoClustersOfOtherSizes(t *testing.T) {
+	testkit.Slow(t)
 	ctx, dir := t.Context(), t.TempDir()
 	old, urls := serveAll(t, filepath.Join(dir, "old"), 1, 2, 3)
 	old[0].want(t, 201, "PUT", "/api/v1/users/alice", fmt.Sprintf(`{"password":%q}`, alicePassword))
@@ -214,6 +215,7 @@ func TestBackupRestoresIntoClustersOfOtherSizes(t *testing.T) {
 // A directory that is restored again after the other nodes have moved on cannot take its old place. Nor can a
 // node from a different backup join them.
 func TestStaleOrForeignRestoreCannotRejoin(t *testing.T) {
+	testkit.Slow(t)
 	dir := t.TempDir()
 	source, _ := serveAll(t, filepath.Join(dir, "source"), 1)
 	first := source[0].backupOf(t)

@@ -55,6 +55,7 @@ func (c *tap) Read(b []byte) (int, error) {
 // and a single node together. Operations run one at a time, which is the worst case because nothing is batched.
 // The node's timers allocate too, and more so on a slow machine. So the cheapest batch counts, with a margin of 15%.
 func TestBudget(t *testing.T) {
+	testkit.Slow(t)
 	const times, batch = 1000, 50
 	n := open(t, config.Serve{Node: 1, Data: t.TempDir(), PeerListen: "127.0.0.1:0", Peers: map[uint64]string{1: "127.0.0.1:0"}})
 	n.waitReady(t)

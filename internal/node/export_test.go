@@ -15,12 +15,14 @@ import (
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/export"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // Exported messages that are imported into another queue are unchanged, byte for byte, across several
 // transactions. The export includes held and delayed messages, and leaves the source queue as it was. An
 // interrupted import can be resumed.
 func TestExportAndImport(t *testing.T) {
+	testkit.Slow(t)
 	ctx, dir := t.Context(), t.TempDir()
 	nodes, urls := serveAll(t, filepath.Join(dir, "n"), 1)
 	nodes[0].want(t, 201, "PUT", "/api/v1/users/alice", fmt.Sprintf(`{"password":%q}`, alicePassword))

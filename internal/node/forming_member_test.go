@@ -16,6 +16,7 @@ import (
 )
 
 func TestStrayNodeHaltsAndJoinsOnceItIsEmpty(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := listedNodes(t, 3)
 	startListed(t, n...)

@@ -23,6 +23,7 @@ import (
 )
 
 func TestSwappedVolumesAreReported(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := listedNodes(t, 3)
 	startListed(t, n...)
@@ -89,6 +90,7 @@ func TestOnlyAForcedRecoveryReplacesACluster(t *testing.T) {
 }
 
 func TestNodeThatAnOlderReleaseHasRestoredWaitsAndGivesWay(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := listedNodes(t, 3)
 	startListed(t, n...)
@@ -116,6 +118,7 @@ func TestNodeThatAnOlderReleaseHasRestoredWaitsAndGivesWay(t *testing.T) {
 }
 
 func TestClusterThatGrewWithATokenIsNotCreatedAgain(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := listedNodes(t, 3)
 	first, second := n[0], n[1]
@@ -145,6 +148,7 @@ func TestClusterThatGrewWithATokenIsNotCreatedAgain(t *testing.T) {
 }
 
 func TestClusterGrowsFromOneNodeOnceItsFileHasTheLongerList(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := listedNodes(t, 3)
 	first, whole := n[0], listOf(n[0].Members).String()

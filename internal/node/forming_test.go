@@ -151,6 +151,7 @@ func (x *listedNode) cluster(t *testing.T) [16]byte {
 }
 
 func TestClusterFormsReplacesALostVolumeAndGrows(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := listedNodes(t, 5)
 	startListed(t, n[0], n[1])
@@ -219,6 +220,7 @@ func TestNodesWithOtherSettingsDoNotCountAsEmpty(t *testing.T) {
 }
 
 func TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := listedNodes(t, 3)
 	initCluster(t, n[0].Data)
@@ -249,6 +251,7 @@ func TestClusterFormsAgainIfItsCreatorIsLostBeforeOthersVote(t *testing.T) {
 }
 
 func TestAClusterWithoutTheSecretIsNotCreatedAgain(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := listedNodes(t, 3)
 	first, settings := initCluster(t, n[1].Data).Cluster, n[1].Forming

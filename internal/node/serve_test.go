@@ -39,6 +39,7 @@ func (s *logBuffer) has(text string) bool {
 // A node that has missed more than the other logs retain fetches a snapshot. Serve then reopens it in the same
 // process and on the same addresses, and prints the ready line only once.
 func TestServeReopensAfterFetchingASnapshot(t *testing.T) {
+	testkit.Slow(t)
 	addrs, err := localcluster.FreeAddrs(9)
 	if err != nil {
 		t.Fatal(err)

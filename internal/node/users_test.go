@@ -87,6 +87,7 @@ func login(user, password string) oncemq.Config {
 
 // This test follows users from creation to deletion, through every way of logging in.
 func TestEveryLoginMethodFollowsTheUsersLifecycle(t *testing.T) {
+	testkit.Slow(t)
 	const password = "correct horse battery staple"
 	ca := certstest.New(t)
 	cfg := config.Serve{
@@ -197,6 +198,7 @@ func wantNotStored(t *testing.T, dir, password string) {
 
 // A user that was created on one node can log in on another at once [8.1].
 func TestUserIsKnownEverywhere(t *testing.T) {
+	testkit.Slow(t)
 	peers := peerAddrs(t)
 	var nodes []*running
 	for id := uint64(1); id <= 3; id++ {
