@@ -429,6 +429,7 @@ func TestRepairAcceptsOnlyACheckpointThatFits(t *testing.T) {
 // The power fails after each file operation of a repair with fetched entries or a fetched state. The directory
 // is then either still marked and has all its old files, or fully repaired (faults 37 to 43, 59; C14).
 func TestCrashWhileRepairing(t *testing.T) {
+	stride := testkit.ByForm(3, 1) // the fast form checks one or two images of each moment, of each kind in turn
 	for name, state := range map[string]bool{"own state": true, "another's state": false} {
 		p, helper := newTestNode(t, 60, 10, 30, 0).lose(20, 25), newTestNode(t, 60, 50, 30, 0)
 		if !state {
@@ -442,7 +443,9 @@ func TestCrashWhileRepairing(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, percent := range []int{0, 100, 50, dirtest.Killed} {
-				images++
+				if images++; images%stride != 0 && !switched {
+					continue
+				}
 				clone := dirtest.CrashImage(t, p.fs, uint64(images), percent)
 				d, err := datadir.Open(datadir.Options{Dir: "/data", FS: clone, Node: 1})
 				if err != nil {
@@ -475,7 +478,7 @@ func TestCrashWhileRepairing(t *testing.T) {
 			slices.Contains(left, wal.DirName) {
 			t.Errorf("%s: %v is left", name, left)
 		}
-		if olds < 40 || news < 8 {
+		if olds < 40/stride || news < 8/stride {
 			t.Errorf("%s: %d images were corrupt, %d recovered: too few", name, olds, news)
 		}
 	}

@@ -119,7 +119,8 @@ func TestPowerLossWhileValuesAreRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	done()
-	for _, image := range images {
+	for i := 0; i < len(images); i += testkit.ByForm(3, 1) {
+		image := images[i]
 		s, done := salvage(t, image)
 		takeEntries(t, s, other)
 		if repaired, err := s.Repair(dirtest.SmallLog); repaired == nil {

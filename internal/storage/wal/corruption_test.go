@@ -122,12 +122,16 @@ func TestBitFlips(t *testing.T) {
 		}
 		flip(seq, wal.SegmentHeaderBytes, "intact")
 	}
-	for _, p := range w.batches {
+	for i, p := range w.batches {
+		stride := testkit.ByForm[int64](7, 1)
+		if i == 0 || p == last {
+			stride = 1
+		}
 		want := "corrupt"
 		if p == last {
 			want = "end"
 		}
-		for offset := p.start; offset < p.start+p.used; offset += 1 + (offset-p.start)/90*23 {
+		for offset := p.start; offset < p.start+p.used; offset += stride + (offset-p.start)/90*23*stride {
 			flip(p.seq, offset, want)
 		}
 		flip(p.seq, p.start+p.used-1, want)
@@ -135,7 +139,7 @@ func TestBitFlips(t *testing.T) {
 			flip(p.seq, p.start+p.used, "intact")
 		}
 	}
-	if seen["corrupt"] < 500 || seen["end"] < 50 || seen["intact"] < 10 {
+	if seen["corrupt"] < testkit.ByForm(250, 500) || seen["end"] < 50 || seen["intact"] < 10 {
 		t.Errorf("tried too little: %v", seen)
 	}
 }

@@ -17,8 +17,8 @@ import (
 // The power fails during an append, on a disk that tears, reorders and loses unsynced writes. The log keeps all
 // acknowledged entries, and either all or none of that append.
 func TestLogOnCrashDisk(t *testing.T) {
-	torn := 0
-	for seed := range uint64(50) {
+	torn, seeds := 0, testkit.ByForm(15, 50)
+	for seed := range uint64(seeds) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		d, tear := testdisk.NewCrashDisk(), false
 		last := uint64(0)
@@ -58,16 +58,16 @@ func TestLogOnCrashDisk(t *testing.T) {
 			_ = dir.Close()
 		}
 	}
-	if torn < 20 {
+	if torn < seeds*2/5 {
 		t.Errorf("only %d appends were torn", torn)
 	}
 }
 
 // The power fails before each file operation in turn, including those that create, zero and recycle segments. The
-// log keeps all acknowledged entries.
+// log keeps all acknowledged entries. The fast form takes every third operation.
 func TestLogLosesPower(t *testing.T) {
-	names := 0
-	for ops := range 120 {
+	names, stride := 0, testkit.ByForm(3, 1)
+	for ops := 0; ops < 120; ops += stride {
 		rng := rand.New(rand.NewPCG(uint64(ops), 4))
 		d := testdisk.NewCrashDisk()
 		last, cut := uint64(0), uint64(0)
@@ -115,7 +115,7 @@ func TestLogLosesPower(t *testing.T) {
 			_ = dir.Close()
 		}
 	}
-	if names < 10 {
+	if names < 10/stride {
 		t.Errorf("only %d names were lost", names)
 	}
 }

@@ -24,7 +24,8 @@ func TestUnsyncedLogOpensAsAnEarlierVersion(t *testing.T) {
 	opts := dirtest.SmallLog
 	opts.NoSync = true
 	ends := map[string]int{}
-	for seed := range uint64(60) {
+	seeds := testkit.ByForm(21, 60)
+	for seed := range uint64(seeds) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		var fs fsys.FS = vfs.NewCrashableMem()
 		versions := []dirtest.Model{{}}
@@ -68,7 +69,7 @@ func TestUnsyncedLogOpensAsAnEarlierVersion(t *testing.T) {
 			d.Close()
 		}
 	}
-	if ends["unclean"] < 20 || ends["lost some"] < 20 || ends["several segments"] < 20 {
+	if min(ends["unclean"], ends["lost some"], ends["several segments"]) < seeds/3 {
 		t.Errorf("too little coverage: %v", ends)
 	}
 }
