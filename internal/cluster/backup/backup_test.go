@@ -22,6 +22,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/testing/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // A restore gives the source's state as of the start of the backup, for any node ID and any number of voters.
@@ -88,6 +89,9 @@ func readers(t *testing.T, stream []byte) map[string]error {
 	return map[string]error{"save": saved, "verify": verified, "restore": restored}
 }
 
+// skipsBlock leaves the fast form the first two of n blocks, the middle one and the last.
+func skipsBlock(i, n int) bool { return !testkit.Long() && i > 1 && i != n/2 && i != n-1 }
+
 // wantCorrupt checks that every reader rejects a stream as corrupt.
 func wantCorrupt(t *testing.T, what string, at int, stream []byte) {
 	t.Helper()
@@ -101,7 +105,11 @@ func wantCorrupt(t *testing.T, what string, at int, stream []byte) {
 // A stream that ends early is rejected, in whichever part of whichever block it ends.
 func TestTruncatedBackupIsRejected(t *testing.T) {
 	stream := newSource(t).backup(t)
-	for _, b := range blocks(t, stream) {
+	all := blocks(t, stream)
+	for i, b := range all {
+		if skipsBlock(i, len(all)) {
+			continue
+		}
 		for _, at := range []int{b.from, b.from + 1, b.from + blockHead, (b.from + blockHead + b.to) / 2, b.to - 1} {
 			wantCorrupt(t, "cut", at, stream[:at])
 		}
@@ -128,7 +136,11 @@ func TestBackupWithAFlippedBitIsRejected(t *testing.T) {
 			t.Fatalf("flipped at %d: %v", at, err)
 		}
 	}
-	for _, b := range blocks(t, stream) {
+	all := blocks(t, stream)
+	for i, b := range all {
+		if skipsBlock(i, len(all)) {
+			continue
+		}
 		for at := b.from; at < min(b.from+blockHead, b.to); at++ {
 			if _, err := Copy(io.Discard, bytes.NewReader(flip(at)), streamOnly); !errors.Is(err, ErrCorrupt) {
 				t.Fatalf("flipped at %d, byte %d of a block: %v", at, at-b.from, err)
@@ -147,12 +159,18 @@ func TestBackupWithReorderedBlocksIsRejected(t *testing.T) {
 	all := blocks(t, stream)
 	cut := func(b block) []byte { return stream[b.from:b.to] }
 	for i := 1; i < len(all); i++ {
+		if skipsBlock(i-1, len(all)-1) {
+			continue
+		}
 		a, b := all[i-1], all[i]
 		wantCorrupt(t, "swapped", a.from, slices.Concat(stream[:a.from], cut(b), cut(a), stream[b.to:]))
 		wantCorrupt(t, "doubled", a.from, slices.Concat(stream[:a.to], cut(a), stream[a.to:]))
 		wantCorrupt(t, "left out", a.from, slices.Concat(stream[:a.from], stream[a.to:]))
 	}
 	for i, x := range blocks(t, other) {
+		if skipsBlock(i, len(all)) {
+			continue
+		}
 		b := all[i]
 		wantCorrupt(t, "another's block", b.from, slices.Concat(stream[:b.from], other[x.from:x.to], stream[b.to:]))
 	}
@@ -331,7 +349,7 @@ func TestInterruptedRestoreIsNeverUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("%d writes and syncs", count)
-	unfinished := 0
+	unfinished, percents := 0, []int{0, 50, 100}
 	for fail := range count {
 		mem, n := testdisk.NewMemFS(), 0
 		broken := opts
@@ -344,7 +362,7 @@ func TestInterruptedRestoreIsNeverUsed(t *testing.T) {
 		if _, err := Restore(bytes.NewReader(stream), broken); err == nil {
 			t.Fatalf("write %d failed, but Restore returned no error", fail)
 		}
-		for _, percent := range []int{0, 50, 100} {
+		for _, percent := range testkit.ByForm(percents[fail%3:][:1], percents) {
 			files := testdisk.CrashFS(mem, uint64(fail), percent)
 			d, opened := datadir.Open(datadir.Options{Dir: "/d", FS: files, Node: 1})
 			var whole bool
@@ -371,7 +389,7 @@ func TestInterruptedRestoreIsNeverUsed(t *testing.T) {
 			}
 		}
 	}
-	if unfinished < count {
-		t.Errorf("of %d times three, a node refused what was there %d times", count, unfinished)
+	if unfinished < testkit.ByForm(count/3, count) {
+		t.Errorf("after %d failed writes, a node refused what was there %d times", count, unfinished)
 	}
 }

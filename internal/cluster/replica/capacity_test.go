@@ -179,6 +179,7 @@ func TestTooSmallDiskIsRefusedUnlessTheDirectoryHasRunOnIt(t *testing.T) {
 // A node whose disk is smaller than the others' cannot write the sends that precede a purge in the log. It catches up
 // while the cluster is idle.
 func TestFullNodeSkipsPurgedMessages(t *testing.T) {
+	testkit.Slow(t)
 	for name, lag := range map[string]fullNodeLag{
 		"beyond the bytes in flight":       {bytes: maxInflightBytes + 1<<20, long: true},
 		"within the leader's last segment": {bytes: 1},

@@ -2,12 +2,15 @@ package replica
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/cluster/health"
 	"github.com/oncemq/oncemq/internal/cluster/peer"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestLeaderHandsOverToASlowNodeBeforeAFullOne(t *testing.T) {
@@ -59,9 +62,10 @@ func withFaults(t *testing.T, voters uint64, ids [2]uint64, faults [2]string) *s
 }
 
 func TestLeadershipReachesAHealthyNodePastTwoFaultyOnes(t *testing.T) {
-	for first := range leaderFaults {
-		for second := range leaderFaults {
-			for _, ids := range [][2]uint64{{4, 5}, {5, 4}, {1, 2}, {2, 1}} {
+	faults, pairs := slices.Sorted(maps.Keys(leaderFaults)), [][2]uint64{{4, 5}, {5, 4}, {1, 2}, {2, 1}}
+	for i, first := range faults {
+		for j, second := range faults {
+			for _, ids := range testkit.ByForm(pairs[(i*len(faults)+j)%len(pairs):][:1], pairs) {
 				t.Run(fmt.Sprint(ids, first, ", ", second), func(t *testing.T) {
 					w := withFaults(t, 5, ids, [2]string{first, second})
 					w.pass(18 * time.Second)

@@ -143,7 +143,7 @@ func (c *chaosCluster) agreed(voters []command.NodeID) bool {
 // Covers rows 73 and 74 of faults.md.
 func TestMembersUnderCrashes(t *testing.T) {
 	torn := 0
-	for seed := range testkit.ByNight[uint64](6, 40) {
+	for seed := range testkit.Count[uint64](2, 6, 40) {
 		c := &chaosCluster{
 			steppedCluster: newStepped(t, seed), leaders: map[uint64]uint64{},
 			down: map[uint64]time.Duration{},

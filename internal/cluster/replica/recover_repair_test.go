@@ -15,6 +15,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/datadir"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 	"github.com/oncemq/oncemq/internal/testing/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // recoverAll starts the nodes, and reopens each whenever it asks for that, as package node does, until all are
@@ -95,6 +96,7 @@ func (c *cluster) missing(id command.NodeID) wal.Range {
 // leader can be elected. No acknowledged command is lost (C14).
 // Covers rows 48 and 59 of faults.md.
 func TestRecoverWithoutLeader(t *testing.T) {
+	testkit.Slow(t)
 	testdisk.InSimulatedTime(t, testRecoverWithoutLeader)
 }
 

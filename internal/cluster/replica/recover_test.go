@@ -329,6 +329,7 @@ func (unreadable) Get([]byte, []byte) ([]byte, bool, error) {
 // (C14).
 // Covers rows 46, 56, 57 and 58 of faults.md.
 func TestNodeRecoversFromAnyCorruption(t *testing.T) {
+	testkit.Slow(t)
 	testdisk.InSimulatedTime(t, testNodeRecoversFromAnyCorruption)
 }
 

@@ -32,6 +32,7 @@ const (
 // A single node with the real log, state and timers runs on a small disk in memory, in simulated time. A seed chooses
 // the traffic, but not the order of the goroutines.
 func TestSmallDiskAlwaysAcceptsSendsAgain(t *testing.T) {
+	testkit.Slow(t)
 	for seed := *diskSeed; seed < *diskSeed+*diskSeeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			testdisk.InSimulatedTime(t, func(t *testing.T) {

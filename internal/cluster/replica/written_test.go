@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 	"github.com/oncemq/oncemq/internal/testing/testdisk"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // meteredNode is a single node with one client, whose disk counts the bytes that are written to it.
@@ -147,6 +148,7 @@ func (c *meteredNode) drain(count, size, atOnce int) {
 // TestBodiesAreWrittenOnce limits write amplification. It counts all bytes that a node writes while a queue is
 // filled and drained, until the space is free again.
 func TestBodiesAreWrittenOnce(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	t.Run("small", func(t *testing.T) { checkBytesWritten(t, 32_000, 1024, 100, 1.3, 2.4) })
 	t.Run("in parts", func(t *testing.T) { checkBytesWritten(t, 32, 1<<20, 1, 1.2, 1.2) })
