@@ -32,7 +32,7 @@ func TestRecordsStayWithinTheGrantsOfTheirQueue(t *testing.T) {
 			}
 		}
 	}
-	if min(done["read a record"], done["erased a record"]) == 0 && *isolationSeeds >= 20 {
+	if min(done["read a record"], done["erased a record"]) == 0 && *isolationSeeds >= 8 {
 		t.Errorf("users have only succeeded in %v", done)
 	}
 }

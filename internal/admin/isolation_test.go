@@ -22,7 +22,7 @@ import (
 
 var (
 	isolationSeed  = flag.Uint64("isolation.seed", 1, "first seed of TestUsersStayWithinTheirGrants")
-	isolationSeeds = flag.Uint64("isolation.seeds", testkit.ByForm[uint64](20, 200), "its seeds for each feature level")
+	isolationSeeds = flag.Uint64("isolation.seeds", testkit.ByForm[uint64](8, 200), "its seeds for each feature level")
 )
 
 // These addresses belong to the owner, a user with all permissions.

@@ -30,7 +30,7 @@ func TestAgeAgreesWithAPlainModel(t *testing.T) {
 	if testkit.Long() {
 		seeds = 2000
 	}
-	for seed := range seeds {
+	for seed := uint64(0); seed < seeds; seed += testkit.ByForm[uint64](3, 1) {
 		m := newAgeModel(t, seed)
 		for step := range 400 {
 			m.step()

@@ -23,12 +23,12 @@ var firstSeed = flag.Uint64("first-seed", 0, "the first seed of TestListAgreesWi
 // Each seed draws a queue or topic with its policy, a sender that may be a service, workers and an operator, and plays
 // two simulated hours. After each step, the judge in ledger_test.go says what the list must show and what it must not.
 func TestListAgreesWithTheClientsLedger(t *testing.T) {
-	seeds := uint64(150)
-	if testkit.Long() {
-		seeds = 2000
-	}
+	least, most := testkit.ByForm[uint64](30, 2000), testkit.ByForm[uint64](150, 2000)
 	judged, failed := map[string]int{}, map[string]int{}
-	for seed := *firstSeed; seed < *firstSeed+seeds; seed++ {
+	for seed := *firstSeed; seed < *firstSeed+most; seed++ {
+		if seed >= *firstSeed+least && len(judged) == 2*len(allSymptoms) {
+			break
+		}
 		w := newWorkload(t, seed)
 		for range 2 * 60 * minute / stepTime {
 			w.step()

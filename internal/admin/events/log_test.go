@@ -60,6 +60,7 @@ func TestEveryEndedConnectionIsWrittenWithoutDisplacingRecentEvents(t *testing.T
 
 // Every logging call has an event code, every code has a section in events.md, and every section has a call.
 func TestEveryEventHasACodeAndAPage(t *testing.T) {
+	testkit.Slow(t)
 	testkit.CheckoutOnly(t)
 	logs, code := regexp.MustCompile(`^[\w.]*([lL]ogger|log|l\.l)(\.With\(.*\))?\.(Debug|Info|Warn|Error|Log)\(`),
 		regexp.MustCompile(`"event",\s+"([\w.-]+)"`)

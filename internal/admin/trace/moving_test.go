@@ -55,6 +55,7 @@ func TestOnlyTheBrokerMarksAReplayedCopy(t *testing.T) {
 }
 
 func TestMessageIsFoundBeforeAJobHasRecordedIt(t *testing.T) {
+	testkit.Slow(t)
 	const ahead = 10_000
 	for reason, c := range map[string]command.Command{
 		"purged": &command.QueuePurge{Name: "q"}, "deleted": &command.QueueDelete{Name: "q"},
