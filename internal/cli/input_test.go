@@ -18,6 +18,7 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/testing/certstest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // desk is an operator's home directory, with a node that requires logins.
@@ -188,6 +189,7 @@ func wantRefusal(t *testing.T, err error, parts ...string) {
 }
 
 func TestEveryFileIsReadTheSameWay(t *testing.T) {
+	testkit.Slow(t)
 	d := newDesk(t)
 	for name, r := range d.fileReaders(t) {
 		t.Run(name, func(t *testing.T) {

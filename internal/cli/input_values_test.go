@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/config"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // valueReader passes a value through one source, and returns the number of things, bytes or milliseconds that it means.
@@ -78,6 +79,7 @@ func readBenchFlag(kind, text string) (string, error) {
 }
 
 func TestEveryValueIsReadTheSameWay(t *testing.T) {
+	testkit.Slow(t)
 	for name, r := range newDesk(t).valueReaders(t) {
 		for _, tc := range []struct{ kind, text, want, remedy string }{
 			{"number", "10000", "10000", ""},

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // through returns an operator whose requests pass handle, which must call serve.
@@ -23,6 +24,7 @@ func (o operator) through(handle func(r *http.Request, serve func())) operator {
 }
 
 func TestRemovalsSpareALateMessage(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNode(t, filepath.Join(t.TempDir(), "n1"))
 	o := operator{t, n.admin}

@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestMigratedDefinitionsApplyToANode(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for broker, c := range map[string]struct {
 		files           []string

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // freezingOutput stops an import at one of its reports, so that it does no more than a killed process.
@@ -36,6 +38,7 @@ func (w *freezingOutput) Write(p []byte) (int, error) {
 }
 
 func TestKilledImportContinuesFromItsLastReport(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNode(t, filepath.Join(t.TempDir(), "n1"))
 	for queue, c := range map[string]struct {

@@ -14,6 +14,7 @@ import (
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/cli/terminal"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // all runs command lines that must succeed.
@@ -26,6 +27,7 @@ func (o operator) all(lines ...string) {
 
 // TestOperatorCommands shares one node between cases that use addresses of their own.
 func TestOperatorCommands(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNode(t, filepath.Join(t.TempDir(), "n1"))
 	for name, test := range map[string]func(operator, testNode){

@@ -53,6 +53,7 @@ func (o operator) onTerminal(line, prompt, keys string) (status int, screen stri
 }
 
 func TestDestructiveCommandsAskOnATerminalAndFailInAScript(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	o := operator{t, startNode(t, filepath.Join(t.TempDir(), "n1")).admin}
 	fill := func() {
