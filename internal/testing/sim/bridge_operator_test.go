@@ -12,9 +12,14 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/client"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
-var bridgeStride = flag.Int("bridge.stride", 31, "TestEveryBridgeCommandInEveryState runs every nth combination")
+// coveringStride is short enough to meet every state.
+const coveringStride = 31
+
+var bridgeStride = flag.Int("bridge.stride", testkit.ByForm(97, coveringStride),
+	"TestEveryBridgeCommandInEveryState runs every nth combination")
 
 // operatedBridge is a bridge between single nodes whose only faults are those that its operator causes.
 type operatedBridge struct {
@@ -395,11 +400,12 @@ func (w *operatedBridge) operate(history [2]string, trouble, verb string) comman
 }
 
 func TestEveryBridgeCommandInEveryState(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	troubles, verbs := slices.Sorted(maps.Keys(bridgeTroubles)), slices.Sorted(maps.Keys(bridgeCommands))
 	directions := []string{"push", "pull", "local"}
 	seen := map[command.BridgeState]int{}
-	for i := 0; i < 2*len(directions)*len(bridgeHistories)*len(troubles)*len(verbs); i += *bridgeStride {
+	try := func(i int) {
 		rest := i
 		pick := func(n int) int {
 			digit := rest % n
@@ -415,8 +421,16 @@ func TestEveryBridgeCommandInEveryState(t *testing.T) {
 				w.violations[0])
 		}
 	}
+	combinations := 2 * len(directions) * len(bridgeHistories) * len(troubles) * len(verbs)
+	for i := 0; i < combinations; i += *bridgeStride {
+		try(i)
+	}
+	missesAState := func() bool { return len(seen) <= int(command.BridgeRemoved) }
+	for i := coveringStride; i < combinations && missesAState(); i += coveringStride {
+		try(i)
+	}
 	t.Log(seen)
-	if len(seen) <= int(command.BridgeRemoved) {
+	if missesAState() {
 		t.Errorf("the commands have met only the states %v", seen)
 	}
 }

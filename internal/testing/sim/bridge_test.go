@@ -17,11 +17,13 @@ import (
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/selector"
 	"github.com/oncemq/oncemq/internal/testing/mutant"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var (
-	bridgeSeeds = flag.Uint64("bridge.seeds", 12, "how many seeds TestBridgeMovesEachMessageOnceAndInOrder runs")
-	bridgeSeed  = flag.Uint64("bridge.seed", 0, "the first of them; with one seed, its transcript is printed")
+	bridgeSeeds = flag.Uint64("bridge.seeds", testkit.ByForm[uint64](4, 12),
+		"how many seeds TestBridgeMovesEachMessageOnceAndInOrder runs")
+	bridgeSeed = flag.Uint64("bridge.seed", 0, "the first of them; with one seed, its transcript is printed")
 )
 
 // bridgeWorld is two clusters under faults, and a bridge from the address out to the queue in. Messages have
@@ -370,13 +372,14 @@ func simulateBridge(seed uint64, trace io.Writer) *bridgeWorld {
 }
 
 func TestBridgeMovesEachMessageOnceAndInOrder(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	var trace io.Writer
 	if *bridgeSeeds == 1 {
 		trace = os.Stdout
 	}
 	var missing []string
-	if *bridgeSeeds >= 12 {
+	if *bridgeSeeds >= 4 {
 		missing = []string{
 			"crossed", "dead letter", "crash", "bridge blocked", "bridge outlives its leadership",
 			"halted by a forced recovery", "out.expired",

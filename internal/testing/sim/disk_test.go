@@ -13,6 +13,7 @@ import (
 	"github.com/oncemq/oncemq/internal/storage/kv"
 	"github.com/oncemq/oncemq/internal/storage/wal"
 	"github.com/oncemq/oncemq/internal/testing/storagetest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func testDisk(seed uint64) *Disk { return newTestDisk(seed, false) }
@@ -87,6 +88,7 @@ type diskFault struct {
 
 // Each fault leaves the expected part of the log, after a kill and after a power loss.
 func TestDiskFaultsLeaveTheExpectedLog(t *testing.T) {
+	testkit.Slow(t)
 	for _, c := range []diskFault{
 		{"none", func(*Disk) {}, nil, 6, 6, 6},
 		{"one write fails", func(d *Disk) { d.Fail(1) }, syscall.EIO, 3, 4, 3},

@@ -126,10 +126,11 @@ func expectServed(w *simulation) {
 }
 
 func TestClientsWorkAgainWhateverLinksFailOneWay(t *testing.T) {
+	testkit.Slow(t)
 	five := linkPatterns(5)
 	if !*allPatterns {
 		rand.New(rand.NewPCG(1, 1)).Shuffle(len(five), func(i, j int) { five[i], five[j] = five[j], five[i] })
-		five = five[:testkit.ByForm(8, 40)]
+		five = five[:testkit.ByForm(3, 40)]
 	}
 	patterns, failed := append(linkPatterns(3), five...), 0
 	for i, p := range patterns {

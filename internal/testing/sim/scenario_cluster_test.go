@@ -15,7 +15,7 @@ import (
 // clusterScenarios cover operations: large jobs, diverged and lost nodes, and limits.
 func clusterScenarios() []scenario {
 	return []scenario{
-		{name: "4.2-purge-is-a-job", play: purgeIsAJob, about: `
+		{name: "4.2-purge-is-a-job", slow: true, play: purgeIsAJob, about: `
 A purge of 25,000 messages in one entry would hold everybody up. It stands in the state as a job, and goes on in later entries, under
 the next leader too. A send in between is answered before it ends, and isn't purged.`},
 		{

@@ -38,7 +38,7 @@ the message is whole and stored once.`},
 		{name: "5.2-parts-end-with-the-epoch", play: partsEnd, knobs: func(k *knobs) { k.flush = 1 }, about: `
 A home dies, and its client too, when one of three parts of a large message is in the log. Parts belong to the node's epoch and end
 with it: nothing of them stays in the state, in memory or on disk.`},
-		{name: "8.6-backpressure", play: backpressure, about: `
+		{name: "8.6-backpressure", slow: true, play: backpressure, about: `
 A home is cut off while its client sends 30 MB. Above 8 MiB that aren't applied it gives no more credit; what comes for credit that
 was given before it reads up to twice that, and then it reads no more. So its memory is bounded, and what it sends when it reaches
 the others again. All messages are stored, in order.`},

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/testing/mutant"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var update = flag.Bool("update", false, "write the transcripts of testdata anew")
@@ -26,7 +27,8 @@ type scenario struct {
 	about string // the rule, and what would go wrong without it
 	// breaks lists mutants. The scenario must fail with each of them.
 	breaks []mutant.Mutant
-	nodes  int // the number of voters, 3 by default
+	nodes  int  // the number of voters, 3 by default
+	slow   bool // TestScenariosThatAreSlow runs it
 	knobs  func(k *knobs)
 	play   func(s *stage)
 }
@@ -238,17 +240,9 @@ func TestScenarios(t *testing.T) {
 			t.Fatalf("%s stands twice", c.name)
 		}
 		names[c.name+".txt"] = true
-		t.Run(c.name, func(t *testing.T) {
-			script, failures := perform(&c)
-			for _, f := range failures {
-				t.Error(f)
-			}
-			if t.Failed() {
-				t.Logf("\n%s", script)
-				return
-			}
-			compareScript(t, filepath.Join("testdata", c.name+".txt"), script)
-		})
+		if !c.slow {
+			t.Run(c.name, c.test)
+		}
 	}
 	files, err := os.ReadDir("testdata")
 	if err != nil {
@@ -272,6 +266,27 @@ func compareScript(t *testing.T, file string, script []byte) {
 	if err != nil || !bytes.Equal(want, script) {
 		t.Errorf("%s: %v: another transcript (go test -update writes it anew): %s", file, err, firstDifference(want, script))
 	}
+}
+
+func TestScenariosThatAreSlow(t *testing.T) {
+	testkit.Slow(t)
+	for _, c := range scenarios() {
+		if c.slow {
+			t.Run(c.name, c.test)
+		}
+	}
+}
+
+func (c *scenario) test(t *testing.T) {
+	script, failures := perform(c)
+	for _, f := range failures {
+		t.Error(f)
+	}
+	if t.Failed() {
+		t.Logf("\n%s", script)
+		return
+	}
+	compareScript(t, filepath.Join("testdata", c.name+".txt"), script)
 }
 
 // TestScenariosFind checks that each scenario fails with its mutants. A scenario that cannot fail proves

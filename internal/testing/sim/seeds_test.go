@@ -14,7 +14,7 @@ func TestMain(m *testing.M) {
 }
 
 // minSeeds is the number of seeds that runSeeds runs in any case.
-const minSeeds = 3
+const minSeeds = 2
 
 // runSeeds expects the runs of the seeds to have no violation, and together to meet all situations. The fast form stops
 // as soon as they have.

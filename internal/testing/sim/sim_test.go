@@ -26,6 +26,7 @@ var same = flag.Int("same", testkit.ByNight(1, 10), "how many seeds TestSameSeed
 
 // A seed gives the same transcript and the same network traffic each time.
 func TestSameSeedSameBytes(t *testing.T) {
+	testkit.Slow(t)
 	withRealDisks := testkit.ByForm([]uint64{17}, []uint64{17, 27})
 	for _, seed := range append(withRealDisks, firstSeeds(*same)...) {
 		var a, b bytes.Buffer

@@ -1,8 +1,13 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+)
 
 func TestRequestsAreAnsweredUnderStress(t *testing.T) {
+	testkit.Slow(t)
 	situations := map[Stress][]string{
 		Reelection:      {"same leader elected again", "living node refuses dials"},
 		LastingLearner:  {"learner is refused by its leader"},

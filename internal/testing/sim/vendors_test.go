@@ -1,9 +1,14 @@
 package sim
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+)
 
 // Clients of other brokers' protocols get every guarantee, and their runs repeat byte for byte too.
 func TestVendorClients(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	run := func(seed uint64) *Result {
 		cfg := Config{Seed: seed, Vendors: true, Liveness: seed%4 == 0}

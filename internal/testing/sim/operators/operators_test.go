@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/testing/mutant"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 const usualSeeds = 300
@@ -77,6 +78,7 @@ var situations = []string{
 
 // It runs further seeds until it has met all situations, because 500 random ones can miss the rarest.
 func TestThereIsOneClusterWhateverTheOperatorDoes(t *testing.T) {
+	testkit.Slow(t)
 	const maxFurtherSeeds = 10_000
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the live heap is tiny
 	counts := map[string]int{}
