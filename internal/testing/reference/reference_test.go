@@ -10,16 +10,20 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 var (
 	firstSeed = flag.Uint64("model.seed", 1, "the first seed; 0 picks a new one")
-	seeds     = flag.Int("model.seeds", defaultSeeds, "the number of histories")
+	seeds     = flag.Int("model.seeds", testkit.ByForm(fastSeeds, coveringSeeds), "the least number of histories")
 	length    = flag.Int("model.ops", 80, "the number of operations in each history")
 	failures  = flag.Int("model.failures", 1, "the number of failures after which the test stops")
 )
 
-const defaultSeeds = 400
+const (
+	fastSeeds     = 100
+	coveringSeeds = 400 // enough to exercise every required event
+)
 
 func startingSeed() uint64 {
 	if *firstSeed == 0 {
@@ -29,12 +33,15 @@ func startingSeed() uint64 {
 }
 
 func TestBrokerBehavesLikeTheModel(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	first := startingSeed()
-	t.Logf("%d seeds from %d", *seeds, first)
 	events, failed := map[string]int{}, 0
 	play := func(history []*op) (string, int) { return run(history, map[string]int{}) }
-	for seed := first; seed < first+uint64(*seeds); seed++ {
+	isMissing := func(event string) bool { return events[event] == 0 && *seeds >= fastSeeds }
+	ran := 0
+	for ; ran < *seeds || ran < coveringSeeds && slices.ContainsFunc(requiredEvents(), isMissing); ran++ {
+		seed := first + uint64(ran)
 		history := generate(seed, *length)
 		if seed%4 == 1 {
 			history = withReplays(seed, withHistory(seed, history))
@@ -47,17 +54,18 @@ func TestBrokerBehavesLikeTheModel(t *testing.T) {
 			return
 		}
 	}
+	t.Logf("%d seeds from %d", ran, first)
 	if t.Failed() {
 		return
 	}
 	for _, event := range slices.Sorted(maps.Keys(events)) {
 		t.Logf("%8d %s", events[event], event)
 	}
-	if n := events[undecided]; n > 1+*seeds/50 {
+	if n := events[undecided]; n > 1+ran/50 {
 		t.Errorf("%d histories ended early: %s", n, undecided)
 	}
 	for _, event := range requiredEvents() {
-		if events[event] == 0 && *seeds >= defaultSeeds {
+		if isMissing(event) {
 			t.Errorf("no history has exercised: %s", event)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // The model describes only the present feature level. For what an older level has stored, this test checks the rules
@@ -24,7 +25,8 @@ func testUpgrades(t *testing.T, from uint32) {
 	run := func(history []*op) (string, int) { return runUpgrade(from, history) }
 	steps := int(command.Level - from)
 	first := startingSeed()
-	for seed := first; seed < first+uint64(*seeds+3)/4; seed++ {
+	share := testkit.ByForm(12, 4)
+	for seed := first; seed < first+uint64((*seeds+share-1)/share); seed++ {
 		history := generate(seed, *length)
 		half := len(history) / 2
 		for step := range steps {
