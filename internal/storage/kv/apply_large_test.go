@@ -33,6 +33,7 @@ func TestLargeBatchHoldsRepeatedValuesOnce(t *testing.T) {
 }
 
 func TestKeysThatBypassTheBufferKeepTheOrderOfChanges(t *testing.T) {
+	testkit.Slow(t)
 	const keys = 24_000
 	key := func(n int) []byte { return binary.BigEndian.AppendUint64([]byte{0, 0, 1}, uint64(n)) }
 	layout := Layout{Numbered: []Numbered{{Prefix: []byte{0, 0, 1}, KeyBytes: 11}}}

@@ -109,7 +109,7 @@ func TestBufferAndPebbleMatchTheModel(t *testing.T) {
 	m := contents{}
 	var versions []contents // by applied index
 	versions = append(versions, contents{})
-	for i := uint64(1); i <= 4000; i++ {
+	for i := uint64(1); i <= testkit.ByForm[uint64](2000, 4000); i++ {
 		m.step(r, b)
 		testkit.Must(t, s.Apply(b, i))
 		c := make(contents, len(m))

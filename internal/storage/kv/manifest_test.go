@@ -71,6 +71,7 @@ func TestStateOpensWithATornLastManifestRecord(t *testing.T) {
 
 // A power loss can keep any blocks of a record that spans several.
 func TestLostBlockOfAManifestIsDamageOnlyBeforeAnotherRecord(t *testing.T) {
+	testkit.Slow(t)
 	const block, header = 32 << 10, 7
 	mem := vfs.NewMem()
 	verify := func(lost int, records ...int) error {
@@ -87,7 +88,8 @@ func TestLostBlockOfAManifestIsDamageOnlyBeforeAnotherRecord(t *testing.T) {
 		return err
 	}
 	for _, first := range []int{block + 100, 2*block - 2*header - 3} { // the second ends its block with padding
-		for lost := 2; lost <= 4; lost++ {
+		// Pebble spends a long time searching each damaged block for a flipped bit.
+		for lost := 2; lost <= testkit.ByForm(2, 4); lost++ {
 			if err := verify(lost, first, 4*block); err != nil {
 				t.Errorf("after %d bytes, block %d of the last record is torn: %v", first, lost, err)
 			}

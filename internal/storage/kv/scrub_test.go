@@ -18,6 +18,7 @@ import (
 
 // Scrub finds a flipped bit in any table or manifest, and ignores a table that is compacted away meanwhile.
 func TestScrubState(t *testing.T) {
+	testkit.Slow(t)
 	mem := vfs.NewCrashableMem()
 	d, err := datadir.Open(datadir.Options{Dir: "/data", FS: mem, Node: 1})
 	testkit.Must(t, err)

@@ -199,6 +199,7 @@ func TestStateVersion(t *testing.T) {
 
 // Tables that a range deletion covers are dropped soon after a flush, without being rewritten.
 func TestDeletedRangesFreeTheDisk(t *testing.T) {
+	testkit.Slow(t)
 	_, s := dirtest.OpenState(t, vfs.NewMem(), kv.StateOptions{})
 	b := s.NewBatch()
 	body := bytes.Repeat([]byte("x"), 1000)
