@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // storm runs two workers that move messages in transactions, and one plain sender, while connections are cut,
@@ -35,10 +36,7 @@ type worker struct {
 }
 
 func TestRandomFaultsNeverLoseOrDuplicateAMessage(t *testing.T) {
-	seeds := uint64(100)
-	if testing.Short() {
-		seeds = 20
-	}
+	seeds := testkit.ByForm[uint64](20, 100)
 	conns, outcomes := 0, map[TxOutcome]int{}
 	for seed := range seeds {
 		conns += runStorm(t, seed, outcomes)

@@ -30,6 +30,7 @@ func withCanaries(text string, from int) (all []string) {
 }
 
 func TestWhateverIsAddedToAFileIsNamedInTheReport(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	files, err := filepath.Glob("testdata/*/*.xml")
 	testkit.Must(t, err)

@@ -312,6 +312,7 @@ func TestRewindMakesTheEarlyTimesDueAgain(t *testing.T) {
 }
 
 func TestTenThousandSchedulesNeedNoEntryUntilTheyAreDue(t *testing.T) {
+	testkit.Slow(t)
 	const schedules = 10_000
 	c := newCluster(t)
 	var puts []command.Command

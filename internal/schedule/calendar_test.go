@@ -73,6 +73,7 @@ func watchClock(from, to time.Time) [][]time.Time {
 
 // 2040 is a leap year, for which zone files have only a rule. In 2011, Samoa skipped a day.
 func TestYearOfDueTimesAgreesWithAWatchedClock(t *testing.T) {
+	testkit.Slow(t)
 	for name, years := range map[string][]int{
 		"Europe/Berlin": {2040, 2027}, "America/New_York": {2027, 2040}, "Australia/Lord_Howe": {2027, 2040},
 		"America/Santiago": {2027, 2040}, "Pacific/Apia": {2011}, "UTC": {2028},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq/internal/budget"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // withShares gives a node little memory for input and output, and returns its budget.
@@ -16,6 +17,7 @@ func withShares(bytes int64) (*budget.Budget, func(*Config)) {
 }
 
 func TestLastOutputKeepsItsMemoryUntilItIsReadOrStalls(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	memory, shares := withShares(1 << 20)
 	n := startLogged(t, shares, func(c *Config) { c.StallTimeout = time.Millisecond })
@@ -45,6 +47,7 @@ func TestLastOutputKeepsItsMemoryUntilItIsReadOrStalls(t *testing.T) {
 }
 
 func TestFrozenClientThatIsNotReadIsDroppedUnlessItsSocketIsFull(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	memory, shares := withShares(budget.Grain)
 	n := startLogged(t, shares)

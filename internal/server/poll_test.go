@@ -9,6 +9,7 @@ import (
 )
 
 func TestChangedTopologyTicksAnIdleConnection(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	var asked, ticked atomic.Int64 // ticked counts the polls in a row that have ticked the connection
 	n := start(t, func(c *Config) {

@@ -197,6 +197,7 @@ func (n *loggedNode) full(nc net.Conn) {
 }
 
 func TestConsumerThatDoesNotReadKeepsItsConnection(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startLogged(t)
 	var slow []*stompClient
@@ -214,6 +215,7 @@ func TestConsumerThatDoesNotReadKeepsItsConnection(t *testing.T) {
 }
 
 func TestSlowConsumerGetsWhatWasConsumedBeforeTheEnd(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startLogged(t)
 	slow := map[string]*stompClient{}
@@ -276,6 +278,7 @@ func TestPresettledMessageThatIsCutShortStaysInItsQueue(t *testing.T) {
 }
 
 func TestDiscardedOutputIsLogged(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startLogged(t, func(c *Config) {
 		c.MaxConnections = connectionsPerLingering

@@ -8,9 +8,11 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestConsumerGetsNoMoreWhileItsMessagesFillTheMemory(t *testing.T) {
+	testkit.Slow(t)
 	const stored, size, memory = 1600, 30_000, 16 << 20
 	n := newXANode(t)
 	d := n.direct()

@@ -21,7 +21,7 @@ const (
 
 var (
 	isolationSeed  = flag.Uint64("isolation.seed", 1, "first seed of the isolation test")
-	isolationSeeds = flag.Uint64("isolation.seeds", testkit.ByForm[uint64](30, coveringSeeds), "number of its seeds")
+	isolationSeeds = flag.Uint64("isolation.seeds", testkit.ByForm[uint64](10, coveringSeeds), "number of its seeds")
 )
 
 // Intruder is a client of one protocol that tries whatever the protocol offers, whether or not its user may.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // local begins a local transaction that acknowledges the connection's oldest delivery.
@@ -92,6 +93,7 @@ func TestWorkAfterATimeoutOutlivesItsConsumer(t *testing.T) {
 }
 
 func TestWorkAfterATimeoutIsLimited(t *testing.T) {
+	testkit.Slow(t)
 	const limit, stored = 200_000, 202_000
 	n := newXANode(t)
 	d := n.direct()

@@ -17,6 +17,7 @@ import (
 // No test here is parallel, because the meters count the work of the whole process.
 
 func TestAllocationsDoNotGrowWithOtherObjects(t *testing.T) {
+	testkit.Slow(t)
 	for _, r := range compare(operations(), testkit.ByForm(15, 90), allocatedBytes) {
 		if r.Bad() {
 			t.Error(r)

@@ -416,9 +416,7 @@ func TestBrowserShowsWhatHasChanged(t *testing.T) {
 
 // A browser with too many unsettled deliveries gets no more until it settles some, like a consumer.
 func TestBrowserUnsettledBound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("10,000 messages")
-	}
+	testkit.Slow(t)
 	r := newRig(t)
 	c, _ := r.fill("q", numbers(0, gateway.MaxUnsettled+2)...)
 	s := c.begin(func(b *amqp.Begin) { b.IncomingWindow = 1 << 20 })

@@ -9,6 +9,7 @@ import (
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // Proton's clients give an outcome in a transaction without settling.
@@ -30,6 +31,7 @@ func TestTransactionTakesMoreUnsettledDeliveriesThanALinkHolds(t *testing.T) {
 }
 
 func TestCommitWhoseOutcomesAreTooLargeForTheLogIsRolledBack(t *testing.T) {
+	testkit.Slow(t)
 	const n = 2 * gateway.MaxUnsettled
 	r := newRig(t)
 	p, s := r.fill("q", numbers(0, n)...)

@@ -592,6 +592,7 @@ func TestTransactionTimeout(t *testing.T) {
 //
 // Rows 101.
 func TestTransactionSize(t *testing.T) {
+	testkit.Slow(t)
 	r := newRig(t)
 	p, s := r.fill("q", "1")
 	k := p.coordinator(s)

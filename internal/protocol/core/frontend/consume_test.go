@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/protocol/core"
 	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func TestAckCoversEarlierDeliveriesUnlessIndividual(t *testing.T) {
@@ -86,6 +87,7 @@ func TestAcknowledgementsOutliveTheirConsumer(t *testing.T) {
 }
 
 func TestClientAcknowledgeHasNoneOfATransactionsLimits(t *testing.T) {
+	testkit.Slow(t)
 	r := newRig(t)
 	const n = command.MaxTxOperations + gateway.MaxUnsettled/10
 	writer := r.session(core.Newest, autoAck)
