@@ -1,6 +1,6 @@
 # "make help" lists the main targets. The rest of the build is in:
 #
-#   test/check.mk        the schedule of "make test"
+#   test/check.mk        the schedules of "make test" and "make test-all"
 #   test/tools.mk        how each tool is installed
 #   test/long.txt        the parts of "make long"
 #   test/harness/steps   the commands of test-NAME, bench-NAME and toolchain/NAME
@@ -9,7 +9,7 @@ define HELP
 These need only Go:
   build               build bin/oncemq
   demo                run 60 s of transactions under kill -9, and check the results
-  quick               run the unit tests, and those of delivery, faults, the simulator and the Go client
+  test                run the unit tests, and those of delivery, faults, the simulator, AMQP and the Go client
   sim                 simulate SEEDS clusters under faults; SEEDS=1 SEED=N prints one run
   generate-reference  regenerate docs/openapi.json, the admin client and the tables in docs/reference
   list-scenarios      print the tables of the worker scenarios and the database scenarios
@@ -17,7 +17,7 @@ These need only Go:
   image               build the container image for this machine or GOARCH, in dist/
   clean               delete all build output, and the tools that your checkouts share
 These install their tools, as root with apt-get:
-  test                run all tests in their fast form
+  test-all            run the tests of all languages in their fast form, and the race detector
   test-NAME           run one check of test/harness/steps/test.sh, as in test-chaos
   long                run all tests in their long form, or PARTS; NIGHTLY=1 raises the counts
   long-continue       run the steps of the last "make long" that have not passed

@@ -28,13 +28,13 @@ FOLDERS := $(filter-out $(NAMES),$(wildcard *))
 
 # The groups.
 
-all: tests debian-mariadb lint compat
+all: tests lint compat
 
-# The race detector needs a C compiler, and the examples of oncesql need a database.
-unit: debian-compiler debian-postgres
+# The race detector needs a C compiler, oncesql a database, the alerts promtool, and the fault tests some utilities.
+unit: debian-compiler debian-postgres $(BIN)/promtool debian-utilities
 
-tests: unit modules jms jms/spring/test/target/boot4/ready $(PROTON)/ready $(RHEA)/ready debian-utilities \
-	debian-pgbouncer $(BIN)/promtool $(CACHE)/console/ready debian-browser client-programs $(STOMP)/ready \
+tests: unit modules jms jms/spring/test/target/boot4/ready $(PROTON)/ready $(RHEA)/ready debian-mariadb \
+	debian-pgbouncer $(CACHE)/console/ready debian-browser client-programs $(STOMP)/ready \
 	$(PROTON)/libraries debian-directory
 
 lint: $(BIN)/golangci-lint $(BIN)/shellcheck $(BIN)/actionlint $(CACHE)/java/ready $(CACHE)/python/ready \
@@ -67,7 +67,7 @@ debian-%:
 # Some tests build programs without a network. The modules need different versions of some dependencies.
 modules:
 	$(GO) mod download
-	$(GO) -C test mod download
+	GOWORK=off $(GO) -C test mod download
 	$(GO) -C packaging/mkimage mod download
 
 # The tools of a release.

@@ -20,8 +20,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {part: unit, targets: test-unit-after-setup}
-          - {part: processes, targets: test-after-setup}
+          - {part: unit, targets: test-first-setup test test-unit}
+          - {part: processes, targets: test-processes}
           - {part: simulator, targets: test-seeds-short test-mutants-short}
           - {part: linters, targets: lint test-vulnerabilities}
           - {part: release, targets: build test-demo test-compat-last test-packaging}

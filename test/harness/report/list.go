@@ -12,22 +12,29 @@ import (
 // ownSteps are the packages under test/ whose long form needs a step of its own, with other tools or flags.
 var ownSteps = []string{"./clients/stomp", "./operations/monitoring", "./operations/kubernetes", "./release/guards"}
 
+// corePackages are the packages under test/ that "make test" runs. They need only Go.
+var corePackages = []string{
+	"./guarantees/delivery", "./guarantees/faults", "./guarantees/sim", "./clients/amqp", "./clients/goclient",
+}
+
 // list returns the lines that "report list NAME" prints.
 func list(checkout fs.FS, name string) ([]string, error) {
 	switch name {
 	case "unit":
 		return productPackages(checkout)
-	case "processes":
-		// .ci/run checks these after "make test": with the linters, or with the tools and the packages of a release.
+	case "core":
+		return corePackages, nil
+	case "others":
+		// .ci/run checks these after "make test-others": with the linters, or with the tools and the packages of a release.
 		later := []string{"./release/repository", "./release/vulnerabilities", "./release/compat", "./release/install"}
 		all, err := processPackages(checkout)
-		return without(all, later), err
+		return without(all, slices.Concat(corePackages, later)), err
 	case "rest":
 		return packagesWithoutStep(checkout)
 	case "plan":
 		return plan(checkout)
 	}
-	return nil, fmt.Errorf("there is no list %q; use unit, processes, rest or plan", name)
+	return nil, fmt.Errorf("there is no list %q; use unit, core, others, rest or plan", name)
 }
 
 // processPackages returns the packages of the module test/ that have tests, as in "./clients/qpid".

@@ -7,7 +7,7 @@
 //	report unit GROUP...       run groups of the product's tests
 //	report long [PART...]      make the steps of all parts of test/long.txt, or of some
 //	report long-continue ...   the same, without the steps that have passed
-//	report list NAME           print the packages of unit, processes or rest; or the plan of unit and long
+//	report list NAME           print the packages of unit, core, others or rest; or the plan of unit and long
 //
 // The results and the output of the last check stay in .cache/check. The exit code is 1 if anything failed.
 package main

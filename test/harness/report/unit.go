@@ -12,10 +12,9 @@ import (
 )
 
 // These packages and tests do much work on one goroutine, move many megabytes, or hash many passwords.
-// Only the nightly run gives them to the race detector.
+// Only the nightly run gives them, and the tests that call testkit.Slow, to the race detector.
 var (
 	heavyPackages = internal("broker/state cli bench demo cluster/fsck storage/datadir storage/wal")
-	heavyTestsIn  = internal("cluster/backup cluster/replica storage/kv admin/events node server")
 	heavyTests    = []string{
 		"TestAClusterWithoutTheSecretIsNotCreatedAgain",
 		"TestBackupRestoresIntoClustersOfOtherSizes",
@@ -61,7 +60,9 @@ var (
 	// where goroutines drive them: in the tests of server, replica, node and the client.
 	startsGoroutine = regexp.MustCompile(`(?m)^\s*go [a-z]|\.Go\b|AfterFunc`)
 	// readsFrames matches the packages that read frames of AMQP on one goroutine.
-	readsFrames = regexp.MustCompile(`^\./internal/(client|gateway.*|protocol/amqp.*|sim|bridge)$`)
+	readsFrames = regexp.MustCompile(`^\./internal/(client|gateway|protocol/amqp.*|bridge|testing/(gatewaytest|sim))$`)
+	// slowTest matches a test function up to its call of testkit.Slow, and has the name as its group.
+	slowTest = regexp.MustCompile(`(?m)^func (Test\w+)\(.*\n(?:\t.*\n|\n)*?\ttestkit\.Slow\(`)
 )
 
 // internal returns the paths of folders below internal, given their names with spaces between them.
@@ -111,25 +112,30 @@ func productPackages(checkout fs.FS) ([]string, error) {
 	return folders, err
 }
 
-// concurrent returns those of the packages that start a goroutine, or whose tests do.
-func concurrent(checkout fs.FS, packages []string) (found []string, err error) {
+// search returns those of the packages whose source or tests match a pattern, and the last group of each match.
+func search(checkout fs.FS, packages []string, pattern *regexp.Regexp) (found, matches []string, err error) {
 	for _, folder := range packages {
 		files, err := fs.Glob(checkout, path.Join(folder, "*.go"))
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, file := range files {
 			source, err := fs.ReadFile(checkout, file)
 			if err != nil {
-				return nil, err
+				return nil, nil, err
 			}
-			if startsGoroutine.Match(source) {
+			for _, groups := range pattern.FindAllSubmatch(source, -1) {
 				found = append(found, folder)
-				break
+				matches = append(matches, string(groups[len(groups)-1]))
 			}
 		}
 	}
-	return found, nil
+	return slices.Compact(found), matches, nil
+}
+
+// exactly returns the pattern for -run or -skip that matches the named tests.
+func exactly(tests ...[]string) string {
+	return "^(" + strings.Join(slices.Concat(tests...), "|") + ")$"
 }
 
 // unitGroups returns the arguments of "go test" for each group of the product's tests.
@@ -138,27 +144,29 @@ func unitGroups(checkout fs.FS) (map[string][]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	raced, err := concurrent(checkout, without(all, heavyPackages))
+	raced, _, err := search(checkout, without(all, heavyPackages), startsGoroutine)
 	if err != nil {
 		return nil, err
 	}
-	frames := matching(all, readsFrames)
-	heavy := "^(" + strings.Join(heavyTests, "|") + ")$"
+	slowTestsIn, slowTests, err := search(checkout, all, slowTest)
+	if err != nil {
+		return nil, err
+	}
+	slow, heavy := exactly(slowTests), exactly(heavyTests, slowTests)
 	// The tag "mangle" overwrites each buffer of frames when it is released, which exposes a forgotten copy.
 	race := []string{"-race", "-tags=mangle"}
 	return map[string][]string{
-		"race":   slices.Concat(race, []string{"-p=2", "-skip=" + heavy}, raced),
-		"steps":  slices.Concat([]string{"-p=2"}, without(all, slices.Concat(raced, frames))),
-		"frames": slices.Concat([]string{"-p=2", "-tags=mangle"}, frames),
-		// TestBudget counts allocations, and the race detector allocates.
-		"without-race":   slices.Concat([]string{"-p=2", "-run=" + heavy + "|^TestBudget"}, heavyTestsIn),
+		"all":            slices.Concat([]string{"-p=2"}, all),
+		"slow":           slices.Concat([]string{"-p=2", "-run=" + slow}, slowTestsIn),
+		"frames":         slices.Concat([]string{"-p=2", "-tags=mangle", "-skip=" + slow}, matching(all, readsFrames)),
+		"race":           slices.Concat(race, []string{"-p=2", "-skip=" + heavy}, raced),
 		"heavy-packages": slices.Concat(race, without(heavyPackages, internal("broker/state"))),
-		"heavy-tests":    slices.Concat(race, []string{"-run=" + heavy}, heavyTestsIn),
+		"heavy-tests":    slices.Concat(race, []string{"-run=" + heavy}, raced),
 	}, nil
 }
 
-// runUnit runs groups of the product's tests, until one fails. The working directory must be the checkout's root.
-func runUnit(c *check, names []string) error {
+// runUnit runs groups of the product's tests, also after one has failed. The working directory must be the checkout's root.
+func runUnit(c *check, names []string) (failures error) {
 	groups, err := unitGroups(os.DirFS(c.Root))
 	if err != nil {
 		return err
@@ -173,9 +181,8 @@ func runUnit(c *check, names []string) error {
 			environment = slices.DeleteFunc(environment, func(v string) bool { return v == "CGO_ENABLED=0" })
 			environment = append(environment, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0")
 		}
-		if err := runGoTestWith(c, environment, append([]string{"-count=1", "-timeout=30m"}, args...)); err != nil {
-			return err
-		}
+		args = append([]string{"-count=1", "-timeout=30m"}, args...)
+		failures = errors.Join(failures, runGoTestWith(c, environment, args))
 	}
-	return nil
+	return failures
 }

@@ -58,7 +58,7 @@ rest) # each package that no other step has, so that a new one is never left out
 	;;
 unit-long)
 	needs .cache/bin/promtool
-	long .cache/report unit steps frames without-race
+	long .cache/report unit all frames
 	;;
 race-long)
 	needs debian-postgres
@@ -74,10 +74,10 @@ sim) # "make sim"
 	simulate "${SEEDS:-1000}" "$SEED"
 	;;
 seeds-short)
-	simulate 1000 1
+	simulate 200 1
 	;;
 seeds)
-	simulate "$(by_night 500 50000)" "$SEED"
+	simulate "$(by_night 1000 50000)" "$SEED"
 	;;
 standby-seeds)
 	process_test -timeout 0 -run 'TestSeeds$' ./guarantees/sim -standby -seeds "$(by_night 50 1000)"
@@ -178,7 +178,7 @@ busy) # finds tests that depend on the machine's speed
 	for _ in 1 2 3 4; do
 		sh -c 'while :; do :; done' &
 	done
-	make test
+	make test-all
 	;;
 
 # Other projects' programs.

@@ -3,6 +3,7 @@
 # "all" takes the oldest and the newest that we support. Others work too, as in "make toolchain/node-22".
 # shellcheck source=test/harness/steps/common.sh
 . test/harness/steps/common.sh
+export GOWORK=off # -modfile does not work in a workspace
 
 # All of these share one broker, which the usual Go builds. A missing tool fails a test instead of skipping it.
 export ONCEMQ=${ONCEMQ:-$PWD/bin/oncemq} ONCEMQ_SETUP=1 ONCEMQ_LONG=

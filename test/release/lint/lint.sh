@@ -21,6 +21,7 @@ status=0
 shared=${XDG_CACHE_HOME:-$HOME/.cache}/oncemq/lint
 copy=$shared/src
 export GOLANGCI_LINT_CACHE=$shared/cache
+export GOWORK=off # the modules below test/ are not in its workspace
 # Above its limit, git stops looking for renames, and golangci-lint would take each moved file for a new one.
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=diff.renameLimit GIT_CONFIG_VALUE_0=0
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the README's "make demo" and "make test" as a new user would: in a new clone of HEAD, with an empty home.
+# Runs the README's "make demo", "make test" and "make test-all" in a new clone of HEAD, with an empty home.
 #
 #   run.sh host     with this machine's programs
 #   run.sh debian   in a minimal Debian 12 that has only Go, make and CA certificates; needs root
@@ -125,3 +125,4 @@ chmod 755 "$dir" # some tests run programs as other users
 create_home
 as_new_user make demo
 as_new_user make test
+as_new_user make test-all

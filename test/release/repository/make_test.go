@@ -45,7 +45,7 @@ func isTarget(patterns []string, name string) bool {
 
 // A target is public if a release's README, user manual or packaging/README.md names it. So are setup and long.
 func TestMakeTargetsAreKept(t *testing.T) {
-	const public = `build demo demo-shop demo-spring docs generate-reference test setup long
+	const public = `build demo demo-shop demo-spring docs generate-reference test test-all setup long
 		deb image dist dist-host test-packaging test-systemd compare long/bench/distance
 		bench-activemq bench-client-memory bench-console bench-cpu bench-idle bench-javascript bench-javascript-costs
 		bench-logins bench-outbox bench-outbox-java bench-python bench-round-trips bench-standby bench-syncs`
