@@ -154,7 +154,7 @@ var made atomic.Int64
 func newName() string { return fmt.Sprint("d", made.Add(1)) }
 
 // newDatabase creates a database with the table "done". The table has no unique key, so duplicate work shows.
-// The kind is sqlite, pgx, mysql for MariaDB, mysql8 or mysql9. The last three skip the test in the fast form.
+// The kind is sqlite, pgx, mysql for MariaDB, mysql8 or mysql9. The last two skip the test in the fast form.
 func newDatabase(t testing.TB, kind string) database {
 	name := newName()
 	s := source{kind, filepath.Join(t.TempDir(), name) +
@@ -166,7 +166,6 @@ func newDatabase(t testing.TB, kind string) database {
 		cluster.NeedSetup(t, "/usr/lib/postgresql")
 		server, s.DSN = postgres().URL, strings.Replace(postgres().URL, "/postgres?", "/"+name+"?", 1)
 	case "mysql":
-		testkit.LongOnly(t)
 		cluster.NeedSetup(t, mariadbd)
 		server, s.DSN = mariadb(), mariadb()+name
 	case "mysql8", "mysql9":

@@ -113,7 +113,9 @@ func allWays() (ways []way) {
 // The fast form runs all rows in these ways, and the essential rows in those.
 var (
 	wholeWays     = []way{{"sqlite", "sqlite"}}
-	essentialWays = []way{{"psycopg", "pgbouncer"}, {"jdbc", "pgbouncer"}}
+	essentialWays = []way{
+		{"psycopg", "pgbouncer"}, {"jdbc", "pgbouncer"}, {"mysql", "mariadb"}, {"pymysql", "mariadb"}, {"jdbc", "mariadb"},
+	}
 )
 
 // The long form runs all rows in these ways, and the basic rows in all others. A nightly run has every cell.
