@@ -168,19 +168,23 @@ $(SHOP_API)/node_modules/ready: $(CACHE)/orms/ready $(STOMP)/ready $(CURDIR)/pac
 
 # Java.
 
+REMEMBER = @test/harness/remember-java.sh $(@D)
+OUR_JARS := jms/jakarta/target jms/javax/target jms/junit/target
+INSTALLED_JARS := $(HOME)/.m2/repository/io/github/oncemq/*/$(file <packaging/VERSION)
+
 test/harness/jms/target/ready: test/harness/jms/pom.xml $(wildcard jms/pom.xml jms/*/pom.xml) \
 		$(shell find test/harness/jms/src jms/src jms/junit/src -type f) | debian-java
-	cd jms && mvn -q -B -pl jakarta,javax,junit package dependency:copy-dependencies
-	cd test/harness/jms && mvn -q -B package
+	$(REMEMBER) '$(OUR_JARS) $(@D)' \
+		'cd jms; mvn -q -B -pl jakarta,javax,junit package dependency:copy-dependencies; cd ../$(@D:/target=); mvn -q -B package'
 	touch $@
 
 jms/spring/target/ready: test/harness/jms/target/ready $(shell find jms/spring/src -type f)
-	cd jms && mvn -q -B -pl spring -am install
+	$(REMEMBER) '$(@D) $(INSTALLED_JARS)' 'cd jms; mvn -q -B -pl spring -am install'
 	touch $@
 
 $(STARTER_TESTS): jms/spring/target/ready jms/spring/test/pom.xml $(shell find jms/spring/test/src -type f)
 	rm -rf $(@D)
-	cd jms/spring/test && mvn -q -B -P $(notdir $(@D)) test-compile dependency:copy-dependencies
+	$(REMEMBER) $(@D) 'cd jms/spring/test; mvn -q -B -P $(notdir $(@D)) test-compile dependency:copy-dependencies'
 	touch $@
 
 examples/spring/target/ready: $(shell find examples/spring/src -type f)
