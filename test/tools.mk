@@ -30,10 +30,10 @@ FOLDERS := $(filter-out $(NAMES),$(wildcard *))
 
 all: tests lint compat
 
-# The race detector needs a C compiler, oncesql a database, the alerts promtool, and the fault tests some utilities.
-unit: debian-compiler debian-postgres $(BIN)/promtool debian-utilities
+# The race detector needs a C compiler, and oncesql a database. Without the others, "make test" skips a few tests.
+unit: debian-compiler debian-postgres $(BIN)/promtool debian-utilities jms
 
-tests: unit modules jms jms/spring/test/target/boot4/ready $(PROTON)/ready $(RHEA)/ready debian-mariadb \
+tests: unit modules jms/spring/test/target/boot4/ready $(PROTON)/ready $(RHEA)/ready debian-mariadb \
 	debian-pgbouncer $(CACHE)/console/ready debian-browser client-programs $(STOMP)/ready \
 	$(PROTON)/libraries debian-directory
 

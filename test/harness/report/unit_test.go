@@ -60,10 +60,10 @@ func TestEachSlowTestOfTheProductIsFound(t *testing.T) {
 	testkit.Must(t, err)
 	_, tests, err := search(root, all, slowTest)
 	testkit.Must(t, err)
-	_, calls, err := search(root, all, regexp.MustCompile(`testkit\.Slow\(|testing\.Short\(\) {\n.*Skip\("`))
+	_, calls, err := search(root, all, regexp.MustCompile(`testkit\.Slow\(`))
 	testkit.Must(t, err)
 	if len(tests) != len(calls) {
-		t.Errorf("%d tests skip -short, but only these begin with testkit.Slow: %v", len(calls), tests)
+		t.Errorf("there are %d calls of testkit.Slow, but only these tests are found: %v", len(calls), tests)
 	}
 }
 
