@@ -21,5 +21,10 @@ func Python(tb testing.TB, args ...string) *exec.Cmd {
 	cmd := exec.Command(interpreter, args...)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+root+"/python:"+root+"/python/tests", "ONCEMQ="+Binary(tb),
 		"PYTEST_ADDOPTS=-q --tb=short -p no:cacheprovider -p oncemq.pytest_plugin", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1")
+	if os.Getenv("ONCEMQ_PYTHON") == "" {
+		// The libraries are installed without byte code, and compiling them takes most of a program's start. So the
+		// first program keeps it for the others, outside the checkout, even if the environment says not to.
+		cmd.Env = append(cmd.Env, "PYTHONDONTWRITEBYTECODE=", "PYTHONPYCACHEPREFIX="+root+"/.cache/proton/bytecode")
+	}
 	return cmd
 }
