@@ -4,9 +4,12 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 // Run runs a command of the binary, without the user's connection profiles, and stops it after three minutes.
@@ -18,6 +21,9 @@ func Run(tb testing.TB, stdin string, args ...string) (stdout, stderr string, er
 	var out, errOut strings.Builder
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+tb.TempDir())
+	if _, benchmark := tb.(*testing.B); !benchmark && !testkit.Long() && !slices.Contains(args, "serve") {
+		cmd.Env = append(cmd.Env, "GOGC=400") // collecting garbage takes a third of a short command's time
+	}
 	cmd.Stdin = strings.NewReader(stdin)
 	cmd.Stdout = &out
 	cmd.Stderr = &errOut
