@@ -8,7 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/testing/testkit"
@@ -56,8 +56,6 @@ func NodeWithORMs(t testing.TB, file string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-var building sync.Mutex
-
 // BuildPackage compiles the package oncemq, once for each state of its source, and returns its directory. Node calls
 // it too. A test calls it before it starts a time limit, because compiling can take minutes on a busy machine.
 func BuildPackage(t testing.TB) string {
@@ -70,8 +68,11 @@ func buildPackageOf(t testing.TB, tree string) string {
 	cluster.NeedSetup(t, tools+"/node_modules/typescript")
 	installed, err := filepath.Abs(cmp.Or(os.Getenv("ONCEMQ_NODE_PACKAGES"), tools))
 	testkit.Must(t, err)
-	building.Lock()
-	defer building.Unlock()
+	// Tests in this and in other processes wait for one build. Closing the directory releases the lock.
+	lock, err := os.Open(installed)
+	testkit.Must(t, err)
+	defer func() { testkit.Must(t, lock.Close()) }()
+	testkit.Must(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
 	source := read(t, tree, "package.json", "javascript/tsconfig.json", "javascript/src/*.ts")
 	built := fmt.Sprintf("%s/package-%x", installed, sha256.Sum256(fmt.Append(nil, source)))
 	if _, err := os.Stat(built); err == nil {
@@ -86,7 +87,7 @@ func buildPackageOf(t testing.TB, tree string) string {
 	if out, err := tsc.CombinedOutput(); err != nil {
 		t.Fatalf("tsc: %v\n%s", err, out)
 	}
-	if err := os.Rename(work, built); !os.IsExist(err) { // another package of tests may have been faster
+	if err := os.Rename(work, built); !os.IsExist(err) { // an older checkout takes no lock
 		testkit.Must(t, err)
 	}
 	return built
