@@ -15,11 +15,17 @@ const starterTests = "../../../jms/spring/test/target"
 
 var onlyMethod = flag.String("only", "", "run only the starter's JUnit methods with this name")
 
+// manyClasses saves time in a JVM that loads hundreds of jars. It verifies no byte code, and collects garbage rarely.
+var manyClasses = []string{
+	"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
+	"-Xms256m", "-Xmn128m", "-XX:MetaspaceSize=256m", "-XX:ReservedCodeCacheSize=128m",
+}
+
 // runStarterTests runs the JUnit tests of the Spring Boot starter. The name boot is a profile of their POM.
 func runStarterTests(t *testing.T, boot string, db database) {
 	built, temporary := starterTests+"/"+boot, t.TempDir()
 	cluster.NeedSetup(t, built+"/ready")
-	args := slices.Concat(quickJVM, []string{
+	args := slices.Concat(quickJVM, testkit.ByForm(manyClasses, nil), []string{
 		"-Djava.io.tmpdir=" + temporary, "-cp", built + "/test-classes:" + built + "/dependency/*",
 		"org.junit.platform.console.ConsoleLauncher", "execute", "--fail-if-no-tests", "--disable-banner",
 		"--disable-ansi-colors", "--details=tree", "--scan-classpath", built + "/test-classes",
@@ -41,7 +47,9 @@ func TestSpringBootStarterPassesItsOwnTests(t *testing.T) {
 	for _, boot := range testkit.ByForm([]string{"boot4"}, []string{"boot3", "boot4"}) {
 		for _, kind := range testkit.ByForm([]string{"pgx"}, []string{"pgx", "mysql"}) {
 			t.Run(boot+"/"+kind, func(t *testing.T) {
-				t.Parallel()
+				if testkit.Long() { // the only subtest of the fast form would wait behind all other tests again
+					t.Parallel()
+				}
 				runStarterTests(t, boot, newDatabase(t, kind))
 			})
 		}

@@ -18,6 +18,7 @@ api=$(awk -v name="$client" '$1 == name && $2 != "library" {print $2}' "$here/cl
 [ -n "$api" ] || { echo "$client is not a client in $here/clients.txt" >&2; exit 2; }
 [ -d "$cache/$client" ] || { echo "$client is not installed: run \"make setup-clients\"" >&2; exit 2; }
 quick=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC)
+[ -n "${ONCEMQ_LONG:-}" ] || quick+=(-XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote)
 
 # compile builds the sources in the directory $1 into $programs/$2 with the class path $3, unless that is up to date.
 compile() {
