@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -70,7 +71,7 @@ func newClientOn(t *testing.T, c *localcluster.Cluster) *testClient {
 	r := &testClient{T: t, ctx: ctx, cluster: c, in: name + ".in", out: name + ".out"}
 	r.client = r.dial(oncemq.Credentials{})
 	r.session = must(r.client.OpenSession(ctx, nil))
-	r.cli("policy", "set", r.in, "max-failures=1")
+	r.setInputPolicy(adminapi.Settings{"max-failures": 1})
 	return r
 }
 
@@ -86,6 +87,11 @@ func (r *testClient) dial(who oncemq.Credentials) *oncemq.Client {
 func (r *testClient) cli(args ...string) string {
 	r.Helper()
 	return cluster.CLI(r, r.cluster.Nodes()[0].Admin, "a long password\n", args...)
+}
+
+// setInputPolicy replaces the policy of the input queue. It costs far less than a command, which starts a process.
+func (r *testClient) setInputPolicy(settings adminapi.Settings) {
+	check(adminapi.PutPolicy(r.in, settings).Run(r.ctx, adminapi.Client{Addr: r.cluster.Nodes()[0].Admin}))
 }
 
 // fill sends the numbers from 0 to n-1, as text.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/test/harness/cluster"
@@ -229,7 +230,7 @@ func TestDeadLetterSaysWhy(t *testing.T) {
 				testkit.LongOnly(t)
 			}
 			r := newClient(t)
-			r.cli("policy", "set", r.in, "max-failures=2")
+			r.setInputPolicy(adminapi.Settings{"max-failures": 2})
 			if name == "duplicate" {
 				r.cli("policy", "set", r.out, "on-duplicate=reject")
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/localcluster"
 	"github.com/oncemq/oncemq/internal/transport/faultproxy"
 )
@@ -89,12 +90,12 @@ func TestNoPrefetchedMessageOvertakesOneThatGoesBack(t *testing.T) {
 	for name, way := range waysBack {
 		t.Run(name+"InGroup", func(t *testing.T) {
 			r := newClient(t)
-			r.cli("policy", "set", r.in, fmt.Sprint("max-failures=", way.failures+1))
+			r.setInputPolicy(adminapi.Settings{"max-failures": way.failures + 1})
 			r.keepsOrder(r.in, r.in, "alice", way.failures, way.giveBack)
 		})
 		t.Run(name+"InExclusiveQueue", func(t *testing.T) {
 			r := newClient(t)
-			r.cli("policy", "set", r.in, "exclusive=true", fmt.Sprint("max-failures=", way.failures+1))
+			r.setInputPolicy(adminapi.Settings{"exclusive": true, "max-failures": way.failures + 1})
 			r.keepsOrder(r.in, r.in, "", way.failures, way.giveBack)
 		})
 	}

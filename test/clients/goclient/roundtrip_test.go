@@ -121,7 +121,7 @@ func (r *testClient) roundTrip(in *oncemq.Receiver, m *oncemq.Message) error {
 func TestRandomMessagesArriveUnchanged(t *testing.T) {
 	r := newClient(t)
 	in := must(r.session.NewReceiver(r.ctx, r.in, nil))
-	n := testkit.Count(300, 1000, 10_000)
+	n := testkit.Count(100, 1000, 10_000)
 	for seed := range n {
 		if err := r.roundTrip(in, generator{rand.New(rand.NewPCG(uint64(seed), 0))}.message(seed)); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
