@@ -102,6 +102,7 @@ class Sweep(unittest.TestCase):
         self.addCleanup(faulthandler.cancel_dump_traceback_later)
 
     def sweep(self, scenario, kinds=KINDS, depth=None):
+        depth = depth if nodes.LONG else 1  # the fast form raises once at each line, whoever has called it
         for turns in [[kind] for kind in kinds] if nodes.NIGHTLY else [kinds]:
             visited = set()
             for kind in itertools.cycle(turns):
