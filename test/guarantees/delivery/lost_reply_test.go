@@ -134,14 +134,14 @@ func (s *lostReply) verify() {
 }
 
 // The connection is cut after each byte of a commit, in both directions. The client must learn the true outcome
-// every time (C4). The fast form takes every fifth byte.
+// every time (C4). The fast form takes every eleventh byte.
 func TestLostReplyAtEachByte(t *testing.T) {
 	t.Parallel()
 	for name, dir := range map[string]faultproxy.Direction{"request": faultproxy.ToServer, "reply": faultproxy.ToClient} {
 		t.Run(name, func(t *testing.T) {
 			s := newLostReply(t)
 			s.commit(dir, 1<<30, nil) // measures an uncut commit
-			for n, whole := 0, 0; whole < 3; n += testkit.ByForm(5, 1) {
+			for n, whole := 0, 0; whole < 3; n += testkit.ByForm(11, 1) {
 				if n > 4000 {
 					t.Fatal("a commit takes more than 4,000 bytes")
 				}
@@ -161,7 +161,7 @@ func TestLostReplyAtEachByte(t *testing.T) {
 // Row 87.
 func TestNodeKilledDuringCommitLeavesNoDoubt(t *testing.T) {
 	t.Parallel()
-	kills := testkit.Count(4, 12, 200)
+	kills := testkit.Count(2, 12, 200)
 	s := newLostReply(t)
 	s.commit(faultproxy.ToServer, 1<<30, nil)
 	requestSpan, replySpan := max(s.maxRequest, 20), max(s.maxReply, 20)

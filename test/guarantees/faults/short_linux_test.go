@@ -166,7 +166,7 @@ func TestPowerLossOfAllNodesLosesNothing(t *testing.T) {
 	Need(t, "mkfs.ext4", "mount")
 	sc := New(t, Options{Disks: NewLoopDisk})
 	sc.Run(func() {
-		for range setting(t, "ONCEMQ_LOSSES", 2) {
+		for range setting(t, "ONCEMQ_LOSSES", testkit.ByForm[uint64](1, 2)) {
 			sc.PowerLoss(sc.Nodes...)
 			sc.Start(sc.Nodes...)
 			sc.Commits(progress, failover)

@@ -170,6 +170,7 @@ var foundAsConfigured = []uint64{
 	910044472, 803337024, 803339889, 803349472, 803362762, 519543205, 519577117, 13, 1110832, 1117047, 116272769,
 }
 
+// The fast form runs every eighth of these seeds.
 func TestSeedsThatOnceFailedPass(t *testing.T) {
 	stuckTerm := configOf(850007231) // its leader can commit nothing, and gets barriers for minutes
 	stuckTerm.Jobs = 1
@@ -187,7 +188,8 @@ func TestSeedsThatOnceFailedPass(t *testing.T) {
 		}
 		configs = append(configs, cfg)
 	}
-	for _, cfg := range configs {
+	for i := testkit.ByForm(1, 0); i < len(configs); i += testkit.ByForm(8, 1) {
+		cfg := configs[i]
 		cfg.Stress = 0 // none of these had one
 		for _, v := range sim.Run(cfg).Violations {
 			t.Errorf("seed %d: %s", cfg.Seed, v)

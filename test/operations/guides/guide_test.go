@@ -197,7 +197,7 @@ func load() {
 		for i := int64(1); until.Err() == nil; i++ {
 			check(orders.Send(ctx, &oncemq.Message{Value: i}))
 			sent <- i
-			cluster.Hold(testkit.ByForm(20*time.Millisecond, 0))
+			cluster.Hold(testkit.ByForm(50*time.Millisecond, 0))
 		}
 	}()
 	go func() {
