@@ -73,8 +73,9 @@ race-heavy)
 sim) # "make sim"
 	simulate "${SEEDS:-1000}" "$SEED"
 	;;
-seeds-short)
+seeds-short) # the first seeds, and all that have ever failed
 	simulate 200 1
+	long process_test ./guarantees/sim -run TestSeedsThatOnceFailedPass
 	;;
 seeds)
 	simulate "$(by_night 1000 50000)" "$SEED"
