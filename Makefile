@@ -140,9 +140,10 @@ long/%: links $(REPORT)
 toolchain/%: links build $(REPORT)
 	@$(STEPS)/toolchain.sh $*
 
+# The linters compile every package with its tests, so they use the flags and the build cache of the tests.
 lint: setup-lint $(REPORT)
-	test/release/lint/lint.sh $(DIRS)
-	$(if $(DIRS),,cd test && ../$(REPORT) test -count=1 ./release/repository)
+	$(QUICK_COMPILE) test/release/lint/lint.sh $(DIRS)
+	$(if $(DIRS),,cd test && $(QUICK_COMPILE) ../$(REPORT) test -count=1 ./release/repository)
 
 fmt: links
 	@$(INSTALL) $(BIN)/golangci-lint

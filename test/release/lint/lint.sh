@@ -21,7 +21,6 @@ status=0
 shared=${XDG_CACHE_HOME:-$HOME/.cache}/oncemq/lint
 copy=$shared/src
 export GOLANGCI_LINT_CACHE=$shared/cache
-export GOWORK=off # the modules below test/ are not in its workspace
 # Above its limit, git stops looking for renames, and golangci-lint would take each moved file for a new one.
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=diff.renameLimit GIT_CONFIG_VALUE_0=0
 
@@ -85,7 +84,9 @@ copy_checkout() {
 
 # golangci runs golangci-lint in the copy of the module directory $1.
 golangci() {
-  check env -C "$copy/$1" "$cache/bin/golangci-lint" run --allow-parallel-runners --show-stats=false "${@:2}"
+  local workspace=
+  [[ $1 != test/* ]] || workspace=off # the modules below test/ are not in its workspace
+  check env -C "$copy/$1" GOWORK=$workspace "$cache/bin/golangci-lint" run --allow-parallel-runners --show-stats=false "${@:2}"
 }
 
 lint_new_go() {
