@@ -293,12 +293,11 @@ func TestRandomLogOfTheReleasedLevelReplays(t *testing.T) {
 }
 
 func replayFile(t *testing.T, name string) {
-	f, err := os.Open(name)
+	packed, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
-	z, err := gzip.NewReader(f)
+	z, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
 		t.Fatal(err)
 	}

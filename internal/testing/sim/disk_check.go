@@ -113,7 +113,8 @@ func (w *cluster) noteCommitted(n *node, applied uint64) {
 		is := n.durable.entries[index-1]
 		w.committed = append(w.committed, is)
 		if !w.safe(index, is) {
-			w.fail("K9", "n%d has applied entry %d, which is on the disks of %d of %d nodes, and the voters are %v", n.id, index, w.holders(index, is), len(w.nodes), w.electorates())
+			w.fail("K9", "n%d has applied entry %d, which is on the disks of %d of %d nodes, and the voters are %v",
+				n.id, index, w.holders(index, is), len(w.nodes), w.electorates())
 		}
 	}
 }
@@ -147,7 +148,8 @@ func (w *cluster) checkDisk(n *node, mayLose bool) {
 	}
 	if at, ok := n.durable.missing(&image); ok {
 		if !mayLose {
-			w.fail("K9", "n%d called entry %d durable, and its disk doesn't have it (%d to %d)", n.id, at, image.base+1, image.last())
+			w.fail("K9", "n%d called entry %d durable, and its disk doesn't have it (%d to %d)",
+				n.id, at, image.base+1, image.last())
 		}
 		n.durable.drop(at - 1)
 		n.lostData = mayLose

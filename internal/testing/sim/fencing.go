@@ -39,5 +39,6 @@ func (w *checker) checkFencing(a *agent, m *message, queue string, attempt uint3
 	if a.sock == nil || a.away || a.sock.late() || a.wentOn > last.at || arrived <= last.at+onItsWay {
 		return
 	}
-	w.fail("K11", "%s got hand-out %d of %s %v after %s got hand-out %d", a.name, attempt, m.id, arrived-last.at, last.to.name, last.attempt)
+	w.fail("K11", "%s got hand-out %d of %s %v after %s got hand-out %d",
+		a.name, attempt, m.id, arrived-last.at, last.to.name, last.attempt)
 }

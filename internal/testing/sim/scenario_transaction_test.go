@@ -27,8 +27,7 @@ which commits a moment later, is told the same, and the message that it took goe
 		{name: "2.2-expired", play: expired, about: `
 A session that closed in order has acknowledged its outcomes and is forgotten. Whoever asks for one of its transactions is told
 "expired": not "rolled back", as for one that was never begun.`},
-		{name: "2.3-unknown-is-kept", slow: true, play: unknownIsKept,
-			knobs: func(k *knobs) { k.limits.Tick = second }, about: `
+		{name: "2.3-unknown-is-kept", slow: true, play: unknownIsKept, knobs: tickEverySecond, about: `
 A caller gives a commit up whose answer doesn't come, and is told "unknown": it notes the transaction's id. The same session goes on
 with the next transactions. An hour later a recovery process asks for the noted one: the answer is still there, as nobody had
 acknowledged it.`},
@@ -240,3 +239,5 @@ func preparedIsNotUndecided(s *stage) {
 	d.t.decide(s.simulation.checker, done, "the manager")
 	s.has("b", 2)
 }
+
+func tickEverySecond(k *knobs) { k.limits.Tick = second }

@@ -57,8 +57,8 @@ func ByNight[T any](usual, nightly T) T {
 	return usual
 }
 
-// Slow skips a test under -short, and so in "make test". "make test-all" finds the test by this call and runs it, so the
-// call must be a statement of the test function itself.
+// Slow skips a test under -short, and so in "make test". "make test-all" finds the test by this call and runs it,
+// so the call must be a statement of the test function itself.
 func Slow(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

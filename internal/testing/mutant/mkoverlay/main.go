@@ -32,7 +32,9 @@ func run() error {
 		packages[path.Dir(file)] = true
 	}
 	for _, dir := range slices.Sorted(maps.Keys(packages)) {
-		fmt.Println("github.com/oncemq/oncemq/" + dir)
+		if _, err := fmt.Fprintln(os.Stdout, "github.com/oncemq/oncemq/"+dir); err != nil {
+			return err
+		}
 	}
 	return nil
 }
