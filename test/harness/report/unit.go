@@ -165,7 +165,8 @@ func unitGroups(checkout fs.FS) (map[string][]string, error) {
 	}, nil
 }
 
-// runUnit runs groups of the product's tests, also after one has failed. The working directory must be the checkout's root.
+// runUnit runs groups of the product's tests, also after one has failed. The working directory must be the
+// checkout's root.
 func runUnit(c *check, names []string) (failures error) {
 	groups, err := unitGroups(os.DirFS(c.Root))
 	if err != nil {
