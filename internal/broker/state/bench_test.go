@@ -185,6 +185,7 @@ func BenchmarkBacklog(b *testing.B) {
 
 func heapInUse() uint64 {
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its objects through one collection, such as those that have matched -run
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)
 	return s.HeapAlloc
