@@ -20,10 +20,10 @@ short-binary:
 	@echo 'Compiling the product.'
 	$(QUICK_COMPILE) $(GO) build -ldflags=-s -o $(SHORT_BINARY) ./cmd/oncemq
 
-# Go repeats only the unit tests that a change can affect, unless UNIT=-count=1. They wait for the binary, or both
-# builds would compile the same packages at once.
+# Go repeats only the unit tests that a change can affect, unless UNIT_FLAGS=-count=1. They wait for the binary, or
+# both builds would compile the same packages at once.
 short-unit: short-binary
-	$(QUICK_COMPILE) $(REPORT) test -short -p=3 $(UNIT) $$($(REPORT) list unit)
+	$(QUICK_COMPILE) $(REPORT) test -short -p=3 $(UNIT_FLAGS) $$($(REPORT) list unit)
 
 short-processes: export ONCEMQ ?= $(SHORT_BINARY)
 short-processes: short-binary
