@@ -34,6 +34,9 @@ const (
 	// PropWorksAhead, in a receiver's Attach.Properties, says that it may process later messages before it settles
 	// one whose delivery-count is 0. The broker repeats it in its answer.
 	PropWorksAhead message.Symbol = "oncemq:works-ahead"
+	// PropHandlers, in a receiver's Attach.Properties, is the number of handlers of the worker that it belongs to. In
+	// Open.Properties, it applies to the receivers that have none.
+	PropHandlers message.Symbol = "oncemq:handlers"
 	// AnnotationKeepAlive makes a declare restart the idle time-out of a transaction that is already open.
 	AnnotationKeepAlive message.Symbol = "x-opt-oncemq-keep-alive"
 	// AnnotationOnRollback, on a discharge, is a FailureAction.
@@ -62,6 +65,9 @@ const (
 	// TagUnordered says that the message is in no group and no exclusive queue, so that several consumers keep no order
 	// for it. It comes only with TagRetryTimes.
 	TagUnordered
+	// TagMayWait says that the worker should give the message back with a delay, instead of holding it through a pause.
+	// Its group then waits in the broker. It comes only with TagRetryTimes, and only if PropHandlers is 2 or more.
+	TagMayWait
 )
 
 // MaxRetryDelay is the longest time for which a returned message can be made to wait.
