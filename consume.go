@@ -11,12 +11,22 @@ import (
 	"time"
 )
 
+// Consume reads from top to bottom, and each file calls only those below it:
+//
+//	consume.go          the API, and the pool that a call's workers share
+//	consume_worker.go   a worker's loop: it receives a message, handles it, and finishes it
+//	consume_watch.go    the time limits of a running handler
+//	consume_job.go      a message with its transaction, and their outcome
+//	consume_retry.go    the pauses after errors that count no failure
+//	consume_callers.go  the reply addresses that stay full
+
 // Handler processes one message inside the transaction tx. To send in the same transaction, it calls [Tx.SendTo].
 // Its result decides what becomes of the message:
 //   - nil commits, which consumes the message.
 //   - An error from [Reject] rolls back and dead-letters the message.
 //   - An error that is not the message's fault (see [IsRetryLater]) rolls back. The message is tried again after a
-//     pause, for as long as it takes, and no failure is counted. [RetryAfter] chooses the pause.
+//     pause, for as long as it takes, and no failure is counted. [RetryAfter] chooses the pause, and [RetryLater] says
+//     where the message spends it.
 //   - Any other error, or a panic, rolls back and counts a failure. When the queue's retries end, by default after an
 //     hour, the message is dead-lettered with the last error.
 //
@@ -35,7 +45,8 @@ type Handler = func(ctx context.Context, tx *Tx, d *Delivery) error
 
 // ConsumeOptions configures ConsumeWith and ReplyWith. Nil or the zero value selects the defaults.
 type ConsumeOptions struct {
-	// Workers is how many messages are handled at once. The default is 1.
+	// Workers is how many messages are handled at once. The default is 1, which keeps the order of the queue. With more,
+	// only groups and exclusive queues keep their order, and one group's trouble holds up no other.
 	Workers int
 	// Prefetch is how many messages each worker may buffer, at most 10,000. With the default of 1, a worker asks for its
 	// next message together with its commit, so that no message waits behind a busy handler. With more, a worker
@@ -67,6 +78,8 @@ type ConsumeOptions struct {
 	// forService is set if the handlers commit their work in an inbox. One that has lost its message is then still of
 	// use, because the redelivery waits for the inbox's row.
 	forService bool
+	// handlers is the number that the receivers declare, at least Workers. With several, messages pass one that waits.
+	handlers int
 }
 
 // The defaults of ConsumeOptions.
@@ -90,6 +103,7 @@ func (o *ConsumeOptions) complete() error {
 		return errors.New("oncemq: ConsumeOptions.NotDurable contradicts Subscription.Durable")
 	}
 	o.Workers, o.Prefetch = cmp.Or(o.Workers, 1), cmp.Or(o.Prefetch, 1)
+	o.handlers = max(o.handlers, o.Workers)
 	o.ShutdownGrace = cmp.Or(o.ShutdownGrace, defaultShutdownGrace)
 	o.MaxBackoff = cmp.Or(o.MaxBackoff, defaultMaxBackoff)
 	return nil
@@ -125,7 +139,7 @@ func Consume(ctx context.Context, c *Client, address string, n int, fn Handler) 
 
 // ConsumeWith processes the messages at address until ctx ends. Each worker has its own session and receiver, and calls
 // fn for one message at a time, in a transaction; see [Handler]. If a commit's outcome is unknown, the worker resolves
-// it before it continues.
+// it before it continues. Any worker may take a group's next message, once no other has one of that group.
 //
 // Workers outlast failovers, settle time-outs and the deletion of the queue, and report them to opts.OnError.
 // ConsumeWith gives up only if the client is closed, or if the broker refuses the receiver for good: the address or
@@ -137,8 +151,8 @@ func Consume(ctx context.Context, c *Client, address string, n int, fn Handler) 
 // handler that is interrupted does not count a failure. ConsumeWith waits for all handlers, and for at most 3 s more if
 // the broker does not answer. It returns ctx's cause, or the error at which it gave up.
 func ConsumeWith(ctx context.Context, c *Client, address string, opts *ConsumeOptions, fn Handler) error {
-	p := &pool{c: c, address: address, handler: fn}
-	return p.run(ctx, opts)
+	p := &pool{c: c, address: address, handler: fn, opts: *cmp.Or(opts, new(ConsumeOptions))}
+	return p.run(ctx)
 }
 
 // pool is one call of Consume or Reply.
@@ -147,8 +161,6 @@ type pool struct {
 	address string
 	opts    ConsumeOptions
 	handler Handler
-	// unordered lets a worker go on to messages of other groups while one waits for its next attempt.
-	unordered bool
 
 	workers   []*worker
 	attached  atomic.Int64 // how many workers have had a receiver
@@ -158,10 +170,7 @@ type pool struct {
 	reporting sync.Mutex
 }
 
-func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
-	if opts != nil {
-		p.opts = *opts
-	}
+func (p *pool) run(ctx context.Context) error {
 	if p.handler == nil {
 		return errNilHandler
 	}
@@ -173,7 +182,7 @@ func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	for range p.opts.Workers {
-		p.workers = append(p.workers, &worker{pool: p, piles: map[string]*pile{}})
+		p.workers = append(p.workers, &worker{pool: p})
 	}
 	var wg sync.WaitGroup
 	for _, w := range p.workers {
@@ -185,6 +194,14 @@ func (p *pool) run(ctx context.Context, opts *ConsumeOptions) error {
 }
 
 var errNilHandler = errors.New("oncemq: the handler is nil")
+
+// noteHanging counts a handler that hangs, and reports when that leaves no worker for other messages.
+func (p *pool) noteHanging() {
+	if p.hanging.Add(1) == int64(len(p.workers)) {
+		p.report(nil, fmt.Errorf("oncemq: all handlers hang (%d), so no message is handled until one returns",
+			len(p.workers)))
+	}
+}
 
 // noteAttached counts a worker's first receiver.
 func (p *pool) noteAttached() {

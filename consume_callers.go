@@ -1,7 +1,6 @@
 package oncemq
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,8 +13,6 @@ import (
 
 	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/client/received"
-	"github.com/oncemq/oncemq/internal/message"
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
 // docs/reference/delivery.md has the rule for a full reply address. Python and Node.js use the same times.
@@ -109,37 +106,4 @@ func (s *stalledCallers) note(replyTo string, err error) {
 		f.first = f.last
 	}
 	s.full[replyTo] = f
-}
-
-// mayLeaveCaller reports whether the pool can go on without the caller of d, if that stalls. The requests of a
-// temporary address are then rejected, and others are bypassed.
-func (p *pool) mayLeaveCaller(d *Delivery) bool {
-	return d.replyTo != "" && (p.unordered || p.opts.Workers > 1 || temporaryID.MatchString(d.replyTo))
-}
-
-// bypass returns a stalled caller's request to its queue, and asks for those of other callers.
-func (w *worker) bypass(ctx context.Context, d *Delivery) {
-	w.returnPrefetched()
-	if d.replyTo == w.lastBypassed { // as from an exclusive queue
-		pause(ctx, minBackoff)
-	}
-	w.lastBypassed = d.replyTo
-	ask := message.Map{{Key: amqp.AnnotationBypassCaller, Value: true}}
-	w.c.d.do(func() { d.inner.Settle(&amqp.Modified{MessageAnnotations: ask}) })
-}
-
-// noteReply tells the pool's callers how the attempt for d has ended.
-func (w *worker) noteReply(d *Delivery, err error) {
-	if !w.mayLeaveCaller(d) {
-		return
-	}
-	if IsRetryLater(err) && w.isReplyHeld(d) { // a handler's own time-out does not say what it waited for
-		err = errFull(d.replyTo)
-	}
-	w.callers.note(d.replyTo, err)
-}
-
-func (w *worker) isReplyHeld(d *Delivery) (held bool) {
-	w.c.d.do(func() { held = w.session.inner.IsHeld(d.replyTo) })
-	return held
 }

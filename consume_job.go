@@ -28,12 +28,17 @@ type job struct {
 	result   error              // the result of the latest Commit or Prepare
 	askedAt  time.Time          // when askNext asked for a message
 
-	brake     time.Duration // how long the worker pauses afterwards, because every message fails
-	committed bool          // set once the handler has returned and the transaction is committed or prepared
+	// overrun gets the error of a service's handler that has outlasted its time limit; see watch.takeAway.
+	overrun           chan error
+	hasClosedReceiver bool // after such an error
+	committed         bool // set once the handler has returned and the transaction is committed or prepared
 }
 
 func newJob(stop context.Context, tx *Tx, d *Delivery, opts *ConsumeOptions) *job {
 	j := &job{tx: tx, d: d, opts: opts, stopErr: stop.Err}
+	if opts.forService {
+		j.overrun = make(chan error, 1)
+	}
 	tx.job, d.job = j, j
 	return j
 }
@@ -47,6 +52,25 @@ func (j *job) maxBackoff() time.Duration {
 }
 
 func (j *job) repliesTo(address string) bool { return address != "" && address == j.d.replyTo }
+
+// mayLeaveCaller reports whether the workers can go on without the message's caller, if that stalls. The requests of a
+// temporary address are then rejected, and others are bypassed.
+func (j *job) mayLeaveCaller() bool {
+	return j.d.replyTo != "" && (j.opts.handlers > 1 || temporaryID.MatchString(j.d.replyTo))
+}
+
+func (j *job) isReplyHeld() (held bool) {
+	j.tx.s.d.do(func() { held = j.tx.s.inner.IsHeld(j.d.replyTo) })
+	return held
+}
+
+// replyError returns err, or a full reply address if that is its cause. A handler's own time-out does not say so.
+func (j *job) replyError(err error) error {
+	if IsRetryLater(err) && j.isReplyHeld() {
+		return errFull(j.d.replyTo)
+	}
+	return err
+}
 
 // choose records the handler's outcome for the delivery. Called with mu held.
 func (j *job) choose(state amqp.DeliveryState) error {
@@ -83,6 +107,23 @@ func (j *job) returns() (back bool) {
 		}
 	})
 	return back
+}
+
+// askNext asks for a service's next message while the database commits, so that message waits for a commit, but never
+// for a handler. It goes back if the job fails or its commit is slow. A single worker does not ask yet, so that nothing
+// in its queue can pass a message whose commit fails.
+func (j *job) askNext() {
+	j.tx.s.d.do(func() {
+		if j.opts.Workers > 1 && j.mayOverlap() {
+			j.askedAt = time.Now()
+			j.d.r.inner.AskAhead()
+		}
+	})
+}
+
+// mayOverlap reports whether the worker may get its next message before this job has ended. Called with mu held.
+func (j *job) mayOverlap() bool {
+	return j.opts.forService && j.stopErr() == nil && j.d.inner.Unsettled() && j.d.uses.Owed() == nil
 }
 
 // enlist adds the delivery to a transaction that is about to be committed. If that commit is bound to fail, the

@@ -6,18 +6,19 @@ import (
 	"maps"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// retries schedules the next attempts of messages whose errors were not their fault.
+// retries plans the pauses after errors that count no failure.
 //
-// Such a message goes back to the head of its queue at once. The worker that gets it next holds it until it is
-// due. If workers paused instead, each in turn would take the same message and pause, and none would reach the
-// others. A message that waits in the broker is not listed here, so that an operator can retry it early.
+// A message normally takes its pause along to the broker. It is not listed here then, so that an operator can retry it
+// early. One that may not wait there, or whose refused commit has returned it, is at the head of its queue again at
+// once. The worker that gets it next delays it until it is due. If workers paused instead, each in turn would take the
+// same message and pause, and none would reach the others.
 type retries struct {
 	limit time.Duration // the longest pause
+	inRow atomic.Int64  // such errors since a message last had another result
 
 	mu      sync.Mutex
 	pending map[[16]byte]retry
@@ -26,17 +27,18 @@ type retries struct {
 type retry struct {
 	due      time.Time
 	attempts int
+	reason   string
 }
 
 const (
 	minBackoff = 100 * time.Millisecond
 	// maxRetries is the size at which pending is purged of messages that must have gone to other consumers.
 	maxRetries = 4096
-	// fewGroups is how many serial groups in a row may begin to wait before a worker concludes that every message fails.
-	fewGroups = 20
-	// groupPause is its pause after each further one.
-	// It does not grow, or a batch of failing groups would hold up the healthy ones for minutes.
-	groupPause = 100 * time.Millisecond
+	// outageAfter is how many errors in a row the workers take before they conclude that every message meets one.
+	outageAfter = 20
+	// outagePause is a worker's pause after each further one, so that it does not race through the queue. It does not
+	// grow, or a batch of failing messages would hold up the healthy ones for minutes.
+	outagePause = 100 * time.Millisecond
 )
 
 // backoff returns the pause after the given number of consecutive attempts, with jitter.
@@ -48,10 +50,21 @@ func backoff(attempts int, limit time.Duration) time.Duration {
 	return d - rand.N(d/4+1)
 }
 
-func (r *retries) backoff(attempts int) time.Duration { return backoff(attempts, r.limit) }
+// noteProgress notes that d is consumed, or counts a failure.
+func (r *retries) noteProgress(d *Delivery) {
+	r.inRow.Store(0)
+	r.forget(d)
+}
 
-// schedule notes a failed attempt, and reports whether it was the message's first. A delay of 0 selects the back-off.
-func (r *retries) schedule(d *Delivery, delay time.Duration) (first bool) {
+// noteError notes an error that counts no failure, and plans the next attempt unless the broker does.
+func (r *retries) noteError(d *Delivery, err error, waitsInBroker bool) {
+	if namedDelay(err) == 0 {
+		r.inRow.Add(1)
+	}
+	if waitsInBroker {
+		r.forget(d)
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
@@ -62,21 +75,24 @@ func (r *retries) schedule(d *Delivery, delay time.Duration) (first bool) {
 	}
 	key := d.inner.MessageKey()
 	attempts := r.pending[key].attempts + 1
-	if d.inner.Has(amqp.TagSerial) {
+	if d.inner.MayWait() { // its entry does not outlast a pause
 		attempts = int(d.Attempt())
 	}
-	r.pending[key] = retry{due: now.Add(cmp.Or(delay, r.backoff(attempts))), attempts: attempts}
-	return attempts == 1
+	due := now.Add(cmp.Or(namedDelay(err), backoff(attempts, r.limit)))
+	r.pending[key] = retry{due: due, attempts: attempts, reason: summary(err)}
 }
 
-// remaining returns how long the message must still wait. It is not positive if the message is due.
-func (r *retries) remaining(d *Delivery) time.Duration {
+// isOutage reports whether every message seems to meet an error that counts no failure.
+func (r *retries) isOutage() bool { return r.inRow.Load() > outageAfter }
+
+// remaining returns how long the message must still wait, and why. The time is not positive if the message is due.
+func (r *retries) remaining(d *Delivery) (wait time.Duration, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if x, ok := r.pending[d.inner.MessageKey()]; ok {
-		return time.Until(x.due)
+		return time.Until(x.due), x.reason
 	}
-	return 0
+	return 0, ""
 }
 
 func (r *retries) forget(d *Delivery) {

@@ -33,6 +33,8 @@ const (
 	settleMargin = 2 * time.Second
 	// overdueAfter is how long a handler may ignore its time-out before it loses its message.
 	overdueAfter = 5 * time.Second
+	// hangsAfter is how long a handler may go on after its time is up before it counts as hanging.
+	hangsAfter = 2 * time.Second
 )
 
 var (
@@ -42,8 +44,10 @@ var (
 
 // watch monitors a running handler.
 type watch struct {
-	w      *worker
+	c      *Client
 	j      *job
+	report func(*Delivery, error)
+	onHang func()
 	cancel context.CancelCauseFunc
 
 	began    time.Time
@@ -56,37 +60,41 @@ type watch struct {
 	starvedReported, revoked bool
 	// lost is how long the handler has gone on since the broker took its message back.
 	lost time.Duration
-	// overdue is how long it has gone on since its time was up. Other workers read hangs.
+	// overdue is how long it has gone on since its time was up.
 	overdue time.Duration
-	hangs   atomic.Bool
+	hangs   bool
+	// isToBlame is set if it hangs, unless it waits for a service's database. Other workers read it.
+	isToBlame atomic.Bool
 }
 
-// supervise runs the job's handler and returns its error. Meanwhile it keeps the transaction alive, and ends the
-// handler's context when there is a reason to.
-func (w *worker) supervise(ctx context.Context, j *job) error {
-	x := &watch{w: w, j: j, began: time.Now(), interval: slowHandler}
-	w.c.d.do(func() {
-		limits := w.c.d.machine.TxLimits()
-		x.limit = cmp.Or(w.opts.HandlerTimeout, limits.Total)
+func newWatch(c *Client, j *job, report func(*Delivery, error), onHang func()) *watch {
+	x := &watch{c: c, j: j, report: report, onHang: onHang, began: time.Now(), interval: slowHandler}
+	c.d.do(func() {
+		limits := c.d.machine.TxLimits()
+		x.limit = cmp.Or(j.opts.HandlerTimeout, limits.Total)
 		if limits.Idle > 0 {
 			x.interval = min(x.interval, limits.Idle/4, limits.Total/4)
 		}
-		if x.settleTimeout, _ = w.receiver.inner.SettleTimeout(); x.settleTimeout > 0 {
+		if x.settleTimeout, _ = j.d.r.inner.SettleTimeout(); x.settleTimeout > 0 {
 			x.interval = min(x.interval, x.settleTimeout/8)
 		}
 	})
+	return x
+}
+
+// run calls the handler and returns its error. Meanwhile it keeps the transaction alive, and ends the handler's context
+// when there is a reason to.
+func (x *watch) run(ctx context.Context, handler Handler) error {
 	handling, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	x.cancel = cancel
-	if w.opts.HandlerTimeout > 0 {
+	if x.j.opts.HandlerTimeout > 0 {
 		var stop context.CancelFunc
 		handling, stop = context.WithTimeoutCause(handling, x.limit, x.timeout())
 		defer stop()
 	}
-	w.watching.Store(x)
-	defer x.end()
 	done := make(chan error, 1)
-	go w.call(handling, j, done)
+	go x.call(handling, handler, done)
 	tick := time.NewTicker(x.interval)
 	defer tick.Stop()
 	var graceOver <-chan time.Time
@@ -95,11 +103,13 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 		case err := <-done:
 			return x.explain(ctx, handling, err)
 		case <-shutdown:
-			shutdown, graceOver = nil, time.After(w.opts.ShutdownGrace)
-			w.returnPrefetched()
+			shutdown, graceOver = nil, time.After(x.j.opts.ShutdownGrace)
+			x.c.d.do(x.j.d.r.inner.Shed)
 		case <-graceOver:
 			cancel(errShutdown)
-		case <-w.receiver.notify:
+		case err := <-x.j.overrun:
+			x.takeAway(err)
+		case <-x.j.d.r.notify:
 			x.checkDoomed()
 		case <-tick.C:
 			x.checkDoomed()
@@ -112,7 +122,7 @@ func (w *worker) supervise(ctx context.Context, j *job) error {
 }
 
 // call runs the handler, and sends its error to done however it ends.
-func (w *worker) call(ctx context.Context, j *job, done chan<- error) {
+func (x *watch) call(ctx context.Context, handler Handler, done chan<- error) {
 	err := errGoexit
 	defer func() {
 		if v := recover(); v != nil {
@@ -120,7 +130,7 @@ func (w *worker) call(ctx context.Context, j *job, done chan<- error) {
 		}
 		done <- err
 	}()
-	if err = w.handler(ctx, j.tx, j.d); err != nil {
+	if err = handler(ctx, x.j.tx, x.j.d); err != nil {
 		// The methods of a nil pointer in an error interface can panic. Here that counts as the handler's panic.
 		_, _ = err.Error(), errors.Is(err, errGoexit)
 	}
@@ -132,11 +142,11 @@ func (x *watch) timeout() error {
 
 // checkDoomed ends the handler's context if its work can no longer be committed.
 func (x *watch) checkDoomed() {
-	if x.w.opts.forService {
+	if x.j.opts.forService {
 		return
 	}
 	var cause error
-	x.w.c.d.do(func() {
+	x.c.d.do(func() {
 		if tx := x.j.tx.inner; !tx.EndRequested() {
 			cause = cmp.Or(x.j.d.inner.Lost(), publicError(tx.Doomed()))
 		}
@@ -150,7 +160,7 @@ func (x *watch) checkDoomed() {
 // heeds its context returns first, and only its error is reported.
 func (x *watch) reportLoss() {
 	var cause error
-	x.w.c.d.do(func() {
+	x.c.d.do(func() {
 		if !x.j.tx.inner.EndRequested() {
 			cause = x.j.d.inner.Lost()
 		}
@@ -160,7 +170,7 @@ func (x *watch) reportLoss() {
 	}
 	x.lost += x.interval
 	if x.lost >= lostAfter {
-		x.w.report(x.j.d, fmt.Errorf("%w; the handler is still running", cause))
+		x.report(x.j.d, fmt.Errorf("%w; the handler is still running", cause))
 	}
 }
 
@@ -170,12 +180,12 @@ func (x *watch) reportLoss() {
 func (x *watch) keepAlive(handling context.Context) {
 	var address string
 	var starved bool
-	x.w.c.d.do(func() {
+	x.c.d.do(func() {
 		x.j.tx.inner.KeepAlive()
 		if time.Since(x.j.askedAt) >= x.interval {
-			x.w.receiver.inner.Shed()
+			x.j.d.r.inner.Shed()
 		}
-		address, starved = x.w.session.inner.Starved()
+		address, starved = x.j.tx.s.inner.Starved()
 	})
 	if handling.Err() != nil {
 		return // explain needs to know what the handler was doing when its context ended
@@ -184,7 +194,7 @@ func (x *watch) keepAlive(handling context.Context) {
 	if !starved {
 		x.starved = 0
 	}
-	if x.starved >= replyWait && x.w.mayLeaveCaller(x.j.d) && x.w.isReplyHeld(x.j.d) {
+	if x.starved >= replyWait && x.j.mayLeaveCaller() && x.j.isReplyHeld() {
 		x.cancel(RetryLater(errFull(x.j.d.replyTo)))
 		return
 	}
@@ -196,7 +206,7 @@ func (x *watch) keepAlive(handling context.Context) {
 	}
 	if x.starved >= starvedAfter && !x.starvedReported {
 		x.starvedReported = true
-		x.w.report(x.j.d, RetryLater(fmt.Errorf(
+		x.report(x.j.d, RetryLater(fmt.Errorf(
 			"oncemq: the handler is still running, and waits to send to %q: the address or the broker is full", address)))
 	}
 }
@@ -208,21 +218,58 @@ func (x *watch) checkLimit() {
 	if x.limit == 0 || x.revoked || elapsed+x.interval < x.limit {
 		return
 	}
-	if x.w.opts.HandlerTimeout == 0 {
+	if x.j.opts.HandlerTimeout == 0 {
 		x.cancel(x.timeout()) // slightly early, so that the handler notices before the broker rolls back
 	}
-	if elapsed < x.limit+overdueAfter {
-		return
+	if elapsed >= x.limit+overdueAfter {
+		x.revoke(x.timeout())
 	}
-	err := fmt.Errorf("%w; it is still running, and its message goes back to the queue", x.timeout())
-	x.w.c.d.do(func() {
+}
+
+// revoke returns the message of a handler that is still running, unless that has ended its transaction.
+func (x *watch) revoke(cause error) {
+	err := fmt.Errorf("%w; it is still running, and its message goes back to the queue", cause)
+	x.c.d.do(func() {
 		if x.revoked = !x.j.tx.inner.EndRequested(); x.revoked {
 			x.j.tx.inner.Abort(err)
 			x.j.d.inner.Settle(x.j.d.outcomeOf(err))
 		}
 	})
 	if x.revoked {
-		x.w.report(x.j.d, err)
+		x.report(x.j.d, err)
+	}
+}
+
+// takeAway enforces a service's time limit. It also closes the receiver, which could otherwise keep an exclusive queue
+// or, below feature level 12, its groups.
+func (x *watch) takeAway(cause error) {
+	x.isToBlame.Store(!IsRetryLater(cause)) // first, because another worker may get the message at once
+	x.revoke(cause)
+	x.c.d.do(x.j.d.r.inner.Close)
+	x.j.hasClosedReceiver = true
+	x.noteHanging()
+}
+
+// checkHanging notes that the handler hangs, once it has outlasted its time by hangsAfter.
+func (x *watch) checkHanging() {
+	detached := false
+	x.c.d.do(func() { detached = x.j.d.r.inner.Err() != nil })
+	elapsed := time.Since(x.began)
+	// The policy may be newer than the receiver, and a failover hides the detach, so neither sign is enough.
+	isTakenBack := detached || x.settleTimeout > 0 && elapsed > x.settleTimeout
+	if isTakenBack && !x.j.opts.forService || x.limit > 0 && elapsed > x.limit {
+		x.overdue += x.interval
+	}
+	if x.overdue >= hangsAfter && !x.j.hasClosedReceiver {
+		x.isToBlame.Store(true)
+		x.noteHanging()
+	}
+}
+
+func (x *watch) noteHanging() {
+	if !x.hangs {
+		x.hangs = true
+		x.onHang()
 	}
 }
 
@@ -239,20 +286,20 @@ func (x *watch) explain(ctx, handling context.Context, err error) error {
 		if !errors.Is(cause, context.DeadlineExceeded) {
 			return withCause(err, cause) // such as a transaction that is too large
 		}
-		if excused := x.w.session.excuse(err); IsRetryLater(excused) {
+		if excused := x.j.tx.s.excuse(err); IsRetryLater(excused) {
 			return excused
 		}
-		if x.starved > x.interval || x.w.c.Addr() == "" {
+		if x.starved > x.interval || x.c.Addr() == "" {
 			return RetryLater(withCause(err, cause))
 		}
 		return withCause(err, cause) // the handler was too slow
 	}
 	timedOut := errors.Is(err, context.DeadlineExceeded)
 	interrupted := ctx.Err() != nil && errors.Is(err, ctx.Err())
-	if interrupted || (timedOut && x.w.c.Addr() == "") {
+	if interrupted || (timedOut && x.c.Addr() == "") {
 		return RetryLater(err)
 	}
-	return x.w.session.judge(err, x.j.d.replyTo)
+	return x.j.tx.s.judge(err, x.j.d.replyTo)
 }
 
 func withCause(err, cause error) error {

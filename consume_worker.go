@@ -23,14 +23,9 @@ type worker struct {
 	// committing has at most one commit, which runs beside the next handler; see commitAside.
 	committing sync.WaitGroup
 
-	// receiverFailures counts failed receivers since the last message. blocked counts consecutive messages that
-	// must be retried later, and blockedGroups those in serial groups.
-	receiverFailures, blocked, blockedGroups int
-
-	aside        atomic.Int32     // messages that an unordered pool holds until they are due
-	piles        map[string]*pile // those of them that have a group, by its ID
-	hasAttached  bool
-	lastBypassed string // a reply address
+	receiverFailures int // failed receivers since the last message
+	hasAttached      bool
+	lastBypassed     string // a reply address
 	// leaveBy is when a worker that is shutting down stops waiting for the broker. It is zero until a handler sets it.
 	leaveBy time.Time
 }
@@ -40,7 +35,11 @@ const (
 	finishTimeout = 3 * time.Second
 	// closeTimeout is how long it waits for its session to close. The closing continues in the background.
 	closeTimeout = time.Second
+	// recheckAfter is how long a redelivery waits for a handler that still runs and does not hang.
+	recheckAfter = 500 * time.Millisecond
 )
+
+var errStillHandled = errors.New("oncemq: the handler of an earlier delivery of this message is still running")
 
 // run works until ctx ends, and returns an error only if trying again cannot help.
 func (w *worker) run(ctx context.Context) error {
@@ -63,7 +62,7 @@ func (w *worker) run(ctx context.Context) error {
 		}
 		w.report(nil, RetryLater(err))
 		w.receiverFailures++
-		pause(ctx, w.retries.backoff(w.receiverFailures))
+		pause(ctx, backoff(w.receiverFailures, w.opts.MaxBackoff))
 	}
 }
 
@@ -90,10 +89,10 @@ func (w *worker) attach(ctx context.Context) (err error) {
 	opts := ReceiverOptions{Prefetch: w.opts.Prefetch, Selector: w.opts.Selector, Subscription: w.opts.Subscription}
 	isNamed := opts.Subscription != nil && opts.Subscription.Name != ""
 	opts.refusesTopic = !isNamed && (!w.opts.NotDurable || w.opts.Workers > 1)
+	opts.handlers = w.opts.handlers
 	if w.receiver, err = w.session.NewReceiver(ctx, w.address, &opts); err != nil {
 		return err
 	}
-	clear(w.piles) // their messages have returned with the previous receiver
 	if !w.hasAttached {
 		w.hasAttached = true
 		w.noteAttached()
@@ -126,7 +125,8 @@ func (w *worker) next(ctx context.Context) error {
 		return err
 	}
 	w.receiverFailures = 0
-	if w.followPile(ctx, d) || w.leaveToEarlier(ctx, d) {
+	if earlier := w.earlierHandler(d); earlier != nil {
+		w.leaveTo(ctx, earlier, d)
 		return nil
 	}
 	isStalled := d.replyTo != "" && w.callers.has(d.replyTo)
@@ -134,10 +134,73 @@ func (w *worker) next(ctx context.Context) error {
 		w.bypass(ctx, d)
 		return nil
 	}
-	if wait := w.retries.remaining(d); wait > 0 {
-		w.hold(ctx, d, wait)
+	if wait, reason := w.retries.remaining(d); wait > 0 {
+		w.delay(ctx, d, wait, reason)
 		return nil
 	}
+	return w.process(ctx, d, isStalled)
+}
+
+// earlierHandler returns the watch of a running handler that has an earlier delivery of d's message, or nil.
+func (w *worker) earlierHandler(d *Delivery) *watch {
+	if d.Attempt() == 1 {
+		return nil
+	}
+	for _, other := range w.workers {
+		x := other.watching.Load()
+		if x != nil && x.j.d.inner.MessageKey() == d.inner.MessageKey() && x.j.d.Attempt() < d.Attempt() {
+			return x
+		}
+	}
+	return nil
+}
+
+// leaveTo returns d to its queue, because a message that hangs every handler would otherwise take them all. That counts
+// a failure only if the earlier handler is to blame. One that has lost its message in a failover may be healthy.
+func (w *worker) leaveTo(ctx context.Context, earlier *watch, d *Delivery) {
+	if !earlier.isToBlame.Load() {
+		w.delay(ctx, d, recheckAfter, summary(errStillHandled))
+		return
+	}
+	w.returnPrefetched() // so that they do not overtake this one
+	w.c.d.do(func() { d.inner.Settle(d.outcomeOf(errStillHandled)) })
+	w.report(d, errStillHandled)
+}
+
+// bypass returns a stalled caller's request to its queue, and asks for those of other callers.
+func (w *worker) bypass(ctx context.Context, d *Delivery) {
+	w.returnPrefetched()
+	if d.replyTo == w.lastBypassed { // as from an exclusive queue
+		pause(ctx, minBackoff)
+	}
+	w.lastBypassed = d.replyTo
+	ask := message.Map{{Key: amqp.AnnotationBypassCaller, Value: true}}
+	w.c.d.do(func() { d.inner.Settle(&amqp.Modified{MessageAnnotations: ask}) })
+}
+
+// delay returns a message that has come too early. It waits in the broker if it may, where operators see the reason.
+// Otherwise the worker holds it, but lets go before the queue's settle-timeout, which would count a failure.
+func (w *worker) delay(ctx context.Context, d *Delivery, wait time.Duration, reason string) {
+	if d.inner.MayWait() {
+		w.retries.forget(d)
+		failure := amqp.Failure{Action: amqp.FailureRelease, Text: reason, Delay: wait}
+		w.c.d.do(func() { d.inner.Settle(failure.Outcome()) })
+		return
+	}
+	w.returnPrefetched()
+	w.c.d.do(func() {
+		if limit, known := w.receiver.inner.SettleTimeout(); !known {
+			wait = min(wait, time.Second)
+		} else if limit > 0 {
+			wait = min(wait, limit/4)
+		}
+	})
+	pause(ctx, wait)
+	w.c.d.do(func() { d.inner.Settle(&amqp.Released{}) })
+}
+
+// process handles d in a transaction, and finishes that. The request of a stalled caller is rejected instead.
+func (w *worker) process(ctx context.Context, d *Delivery, isStalled bool) error {
 	tx, err := w.session.Begin(ctx)
 	if err != nil {
 		return err
@@ -147,12 +210,11 @@ func (w *worker) next(ctx context.Context) error {
 	if isStalled {
 		err = Reject(fmt.Errorf("oncemq: the caller reads no replies: %s stays full", d.replyTo))
 	} else {
-		err = w.supervise(ctx, j)
+		err = w.handle(ctx, j)
 	}
 	quick := time.Since(began) < slowHandler
 	if err = w.finish(ctx, j, err); err == nil {
-		w.noteProgress(d)
-		if quick && w.opts.Prefetch > 1 && len(w.piles) == 0 {
+		if quick && w.opts.Prefetch > 1 {
 			w.c.d.do(func() { w.receiver.inner.SetPrefetch(w.opts.Prefetch) })
 		}
 		return nil
@@ -161,30 +223,49 @@ func (w *worker) next(ctx context.Context) error {
 		return err
 	}
 	w.report(d, err)
-	if j.brake > 0 {
-		pause(ctx, j.brake)
+	if w.retries.isOutage() && namedDelay(err) == 0 {
+		pause(ctx, min(outagePause, w.opts.MaxBackoff))
+	}
+	if j.hasClosedReceiver {
+		return w.attach(ctx)
 	}
 	return nil
+}
+
+// handle runs the job's handler under a watch, and returns its error.
+func (w *worker) handle(ctx context.Context, j *job) error {
+	x := newWatch(w.c, j, w.report, w.noteHanging)
+	w.watching.Store(x)
+	err := x.run(ctx, w.handler)
+	w.watching.Store(nil)
+	if x.hangs {
+		w.hanging.Add(-1)
+	}
+	return err
 }
 
 // finish commits or rolls back a job whose handler returned result, and returns the error to report.
 func (w *worker) finish(ctx context.Context, j *job, result error) error {
 	w.committing.Wait()
 	if result == nil && w.commitAside(ctx, j) {
+		w.retries.noteProgress(j.d)
 		return nil
 	}
 	graceCtx, cancel := outlive.Context(ctx, finishTimeout)
 	defer cancel()
 	began := time.Now()
-	err := j.commit(graceCtx, result, ctx.Err() == nil)
-	w.noteReply(j.d, err)
+	wantsMore := ctx.Err() == nil && !w.retries.isOutage() // or the next message could wait through a pause
+	err := j.commit(graceCtx, result, wantsMore)
+	if j.mayLeaveCaller() {
+		w.callers.note(j.d.replyTo, j.replyError(err))
+	}
+	if err != nil && j.retriesLater(err) {
+		w.retries.noteError(j.d, err, j.waitsInBroker(err))
+	} else {
+		w.retries.noteProgress(j.d)
+	}
 	if err != nil {
 		w.returnPrefetched() // so that they do not overtake this one
-		if j.retriesLater(err) {
-			j.brake = w.planRetry(j, err)
-		} else {
-			w.noteProgress(j.d)
-		}
 		j.giveBack(graceCtx, err)
 	}
 	if ctx.Err() != nil {
@@ -193,68 +274,30 @@ func (w *worker) finish(ctx context.Context, j *job, result error) error {
 	return err
 }
 
-// returnPrefetched gives the messages that wait for this worker back to their queue, and lowers its prefetch to 1.
-func (w *worker) returnPrefetched() { w.c.d.do(w.receiver.inner.Shed) }
-
-func (w *worker) noteProgress(d *Delivery) {
-	w.retries.forget(d)
-	w.blocked = 0
-	w.blockedGroups = 0
-}
-
-// planRetry schedules the next attempt after an error that is not the message's fault, unless the broker does. It
-// returns the pause that keeps the worker from running through the whole queue while every message fails.
-func (w *worker) planRetry(j *job, err error) (brake time.Duration) {
-	named := namedDelay(err)
-	isFirst := j.d.Attempt() == 1
-	if j.waitsInBroker(err) {
-		w.retries.forget(j.d)
-	} else {
-		isFirst = w.retries.schedule(j.d, named)
-	}
-	switch {
-	case !isFirst, named > 0:
-		return 0
-	case j.d.inner.Has(amqp.TagSerial):
-		w.blockedGroups++
-		if w.blockedGroups <= fewGroups {
-			return 0
-		}
-		return min(groupPause, w.retries.limit)
-	}
-	w.blocked++
-	return w.retries.backoff(w.blocked - 1)
-}
-
-// hold keeps a message that is not yet due for its next attempt, and then releases it. It lets go before the queue's
-// settle-timeout, which would count a failure. A message of a serial group waits in the broker instead.
-func (w *worker) hold(ctx context.Context, d *Delivery, wait time.Duration) {
-	if d.inner.Has(amqp.TagSerial) {
-		w.postpone(d, wait, "")
-		return
-	}
+// commitAside starts the commit of a service's job, unless the worker must wait for that. The worker goes on meanwhile,
+// because the inbox skips a message that comes again.
+func (w *worker) commitAside(ctx context.Context, j *job) (hasStarted bool) {
 	w.c.d.do(func() {
-		w.receiver.inner.Shed()
-		if limit, known := w.receiver.inner.SettleTimeout(); !known {
-			wait = min(wait, time.Second)
-		} else if limit > 0 {
-			wait = min(wait, limit/4)
+		if hasStarted = j.mayOverlap(); hasStarted {
+			w.receiver.inner.AskAhead()
 		}
 	})
-	if w.unordered && w.aside.Load() < maxAside {
-		w.setAside(d, wait)
-		return
+	if !hasStarted {
+		return false
 	}
-	pause(ctx, wait)
-	w.c.d.do(func() { d.inner.Settle(&amqp.Released{}) })
+	w.committing.Go(func() {
+		ctx, cancel := outlive.Context(ctx, finishTimeout)
+		defer cancel()
+		if err := j.commit(ctx, nil, false); err != nil {
+			j.giveBack(ctx, err)
+			w.report(j.d, err)
+		}
+	})
+	return true
 }
 
-// postpone returns a message, which then waits in the broker. An operator sees the reason.
-func (w *worker) postpone(d *Delivery, wait time.Duration, reason string) {
-	w.retries.forget(d)
-	failure := amqp.Failure{Action: amqp.FailureRelease, Text: reason, Delay: wait}
-	w.c.d.do(func() { d.inner.Settle(failure.Outcome()) })
-}
+// returnPrefetched gives the messages that wait for this worker back to their queue, and lowers its prefetch to 1.
+func (w *worker) returnPrefetched() { w.c.d.do(w.receiver.inner.Shed) }
 
 // close ends the session, which returns the messages that the worker still holds.
 func (w *worker) close(ctx context.Context) {

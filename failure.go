@@ -24,7 +24,10 @@ var (
 // back to its queue without counting towards the redelivery limit; [Consume] reports the error and backs off. The
 // result has err's text, wraps err and matches ErrRetryLater. RetryLater(nil) is nil.
 //
-// A message of a serial group spends its pause in the broker, so the worker goes on with other groups.
+// With several workers, or in a serial group, the message spends its pause in the broker. Its group waits, and the
+// worker goes on with other messages. After 20 such errors in a row, it pauses for 100 ms after each further one.
+// A single worker holds the message instead, which keeps the queue's order. So does any worker in an exclusive queue,
+// and in a sticky group below feature level 12.
 func RetryLater(err error) error { return mark(err, ErrRetryLater) }
 
 // RetryAfter returns an error that makes the message wait in the broker for d, at most 366 days. No failure is counted,
@@ -94,7 +97,7 @@ func IsRetryLater(err error) bool {
 //   - An error from [Reject] dead-letters the message, with the error's text as the reason.
 //   - If the error is not the message's fault (see [IsRetryLater]), the message is released without counting a failure.
 //     Pause before the next Receive, which gets it again. After [RetryAfter] or in a serial group, the message waits
-//     in the broker instead.
+//     in the broker instead. [RetryLater] has the rule for a handler.
 //   - Any other error counts as a failure. Its text stays with the message; see LastError.
 //
 // Fail returns the same errors as Accept.
@@ -173,7 +176,7 @@ func brokerDelay(err error, maxBackoff time.Duration, deliveries ...*client.Deli
 		switch {
 		case named > 0 && d.Has(amqp.TagRetryTimes):
 			delay = named
-		case d.Has(amqp.TagSerial):
+		case d.MayWait():
 			delay = max(delay, backoff(int(d.Attempt()), maxBackoff))
 		default:
 			return 0

@@ -44,6 +44,7 @@ func init() {
 	}
 	received.ForService = func(options any) { options.(*ConsumeOptions).forService = true }
 	received.AskNext = func(delivery any) { delivery.(*Delivery).job.askNext() }
+	received.TakeAway = func(delivery any, cause error) { delivery.(*Delivery).job.overrun <- cause }
 	received.WaitsInBroker = func(subject any, err error) bool {
 		return subject.(interface{ waitsInBroker(error) bool }).waitsInBroker(err)
 	}

@@ -30,8 +30,9 @@ type node struct {
 	queues        map[string][][]byte
 	conns         map[*nodeConn]bool
 	ids           uint64
-	done          map[string]bool // the committed transactions
-	keepsOutcomes bool            // remember outcomes across connections
+	numbers       map[*byte]uint64 // of the messages, by their first byte
+	done          map[string]bool  // the committed transactions
+	keepsOutcomes bool             // remember outcomes across connections
 	dials         int
 	read          int // bytes read from all clients
 	// impostor makes the node admit clients without proving that it knows their password.
@@ -52,7 +53,10 @@ type nodeConn struct {
 }
 
 func newNode(t testing.TB) *node {
-	return &node{t: t, queues: map[string][][]byte{}, conns: map[*nodeConn]bool{}, done: map[string]bool{}}
+	return &node{
+		t: t, queues: map[string][][]byte{}, numbers: map[*byte]uint64{}, conns: map[*nodeConn]bool{},
+		done: map[string]bool{},
+	}
 }
 
 // dial is Config.DialContext.
@@ -181,8 +185,7 @@ func (x *nodeConn) flush() {
 	for _, l := range x.senders {
 		name := l.Remote().Source.Address.V
 		for q := x.n.queues[name]; len(q) > 0 && l.Credit() > 0; q = x.n.queues[name] {
-			x.n.ids++
-			tag := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(make([]byte, 8), x.n.ids), 1)
+			tag := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(make([]byte, 8), x.n.numberOf(q[0])), 1)
 			d, err := l.Send(engine.Transfer{Tag: tag, Payload: [][]byte{q[0]}})
 			if err != nil {
 				x.n.t.Errorf("node: %v", err)
@@ -349,4 +352,13 @@ func (x *nodeConn) disposed(d *engine.Delivery, state amqp.DeliveryState) {
 	case *amqp.Accepted, *amqp.Rejected:
 		d.Dispose(amqp.CloneState(state), false)
 	}
+}
+
+// numberOf returns the number by which a client knows a message in all its deliveries.
+func (n *node) numberOf(payload []byte) uint64 {
+	if n.numbers[&payload[0]] == 0 {
+		n.ids++
+		n.numbers[&payload[0]] = n.ids
+	}
+	return n.numbers[&payload[0]]
 }

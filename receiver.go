@@ -35,6 +35,7 @@ type ReceiverOptions struct {
 	Temporary bool
 
 	refusesTopic bool // see client.Source
+	handlers     int  // likewise
 }
 
 // check returns an error if an option is out of range or contradicts another.
@@ -86,6 +87,7 @@ func (s *Session) NewReceiver(ctx context.Context, address string, opts *Receive
 	r := &Receiver{s: s, notify: make(chan struct{}, 1)}
 	from := client.Source{Address: address, Selector: o.Selector, Name: o.Name, Prefetch: o.Prefetch, Browse: o.Browse, Temporary: o.Temporary}
 	from.RefusesTopic = o.refusesTopic
+	from.Handlers = o.handlers
 	if x := o.Subscription; x != nil {
 		r.durable = x.Durable
 		r.subscription = x.Name

@@ -1,6 +1,7 @@
 package oncemq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,8 +117,8 @@ func Reply(ctx context.Context, c *Client, address string, n int, fn Responder) 
 // [ConsumeWith].
 //
 // If a request has no ReplyTo, or its reply queue no longer exists, it is still processed and the reply is discarded. A
-// request that must be retried later, for example because its reply queue is full, holds up only its own group, unless
-// 100 requests wait in one worker.
+// request that must be retried later, for example because its reply queue is full, holds up only its own group, even
+// with one worker. Below feature level 12, a request of a sticky group keeps its worker during the pause.
 //
 // No reply is sent if fn releases or modifies the request, because it is delivered again. If its ReplyTo is forbidden
 // or invalid, a request counts a failure, and fn is not called. If it is temporary and stays full for 5 s, its
@@ -126,7 +127,10 @@ func ReplyWith(ctx context.Context, c *Client, address string, opts *ConsumeOpti
 	if fn == nil {
 		return errNilHandler
 	}
-	p := &pool{c: c, address: address, unordered: true}
+	p := &pool{c: c, address: address, opts: *cmp.Or(opts, new(ConsumeOptions))}
+	if sub := p.opts.Subscription; !p.opts.NotDurable && (sub == nil || sub.Shared) { // or the broker ignores groups
+		p.opts.handlers = 2 // so that even one worker passes a request that waits
+	}
 	p.handler = func(ctx context.Context, tx *Tx, request *Delivery) error {
 		out, err := tx.s.replyTo(ctx, request.Message.ReplyTo)
 		if err != nil {
@@ -141,7 +145,7 @@ func ReplyWith(ctx context.Context, c *Client, address string, opts *ConsumeOpti
 		}
 		return tx.Send(ctx, out, m)
 	}
-	return p.run(ctx, opts)
+	return p.run(ctx)
 }
 
 // asReply returns a copy of m with the correlation ID that makes it the reply to request.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/message"
@@ -41,6 +42,7 @@ type Receiver struct {
 	unsubscribing bool          // Unsubscribe was called
 	lookupOnly    bool          // the link only locates a durable subscription, and gets no messages
 	refusesTopic  bool          // see Source
+	handlers      int           // see Source
 	browser       *browser      // nil unless the receiver browses
 	temporary     bool          // the broker creates a new queue at each attach
 	presettled    bool          // messages arrive already settled
@@ -99,6 +101,7 @@ func (s *Session) Receive(from Source) *Receiver {
 		session: s, name: from.Name, address: from.Address, selector: from.Selector, subscription: from.Subscription,
 		lookupOnly: from.LookupOnly, temporary: from.Temporary, presettled: from.Settled || from.Browse,
 		prefetch: min(from.Prefetch, maxHeld), options: from.LinkOptions, refusesTopic: from.RefusesTopic,
+		handlers: from.Handlers,
 	}
 	if !s.plain {
 		r.window = maxHeld
@@ -142,6 +145,9 @@ func (r *Receiver) attach() {
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
 	a.Properties = r.options.Properties
+	if r.handlers > 0 {
+		a.Properties = append(slices.Clip(a.Properties), message.Pair{Key: amqp.PropHandlers, Value: uint32(r.handlers)})
+	}
 	a.OfferedCapabilities = r.options.Offered
 	if r.session.foreign() {
 		a.ReceiverSettleMode = amqp.ReceiverSettleFirst

@@ -16,6 +16,8 @@ type Source struct {
 	Subscription *Subscription
 	// RefusesTopic makes a worker's receiver fail if Address is a topic, and not a queue or TOPIC::NAME.
 	RefusesTopic bool
+	// Handlers is the number of handlers of the worker that the receiver belongs to, or 0; see amqp.PropHandlers.
+	Handlers int
 	// LookupOnly attaches to an existing durable subscription without receiving from it, so that Unsubscribe
 	// can delete it.
 	LookupOnly bool

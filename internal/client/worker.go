@@ -301,3 +301,9 @@ func (r *Receiver) splitTag(tag []byte) ([]byte, amqp.TagFlags) {
 
 // Has reports whether the delivery came with a flag. Any goroutine may call it.
 func (d *Delivery) Has(flag amqp.TagFlags) bool { return d.flags&flag != 0 }
+
+// MayWait reports whether the message can spend a pause in the broker without changing an order that its consumer
+// keeps. Any goroutine may call it.
+func (d *Delivery) MayWait() bool {
+	return d.Has(amqp.TagMayWait|amqp.TagSerial) || d.Has(amqp.TagUnordered) && d.receiver.handlers > 1
+}

@@ -50,6 +50,9 @@ var (
 	ForService func(options any)
 	// AskNext says that a service is about to commit the work for a *oncemq.Delivery, so its worker can ask for another.
 	AskNext func(delivery any)
+	// TakeAway makes a service's worker return a *oncemq.Delivery whose handler is still running, as if that had failed
+	// with cause. It does not wait, and may be called once.
+	TakeAway func(delivery any, cause error)
 	// WaitsInBroker reports whether the broker does the pausing after err, for a *oncemq.Delivery that is about to fail
 	// or a *oncemq.Tx that has failed.
 	WaitsInBroker func(subject any, err error) bool
