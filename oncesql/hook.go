@@ -104,7 +104,7 @@ func (h *hook) BeginTx(ctx context.Context, options driver.TxOptions) (_ driver.
 
 // limit makes a statement of Tx.Exec or Tx.Query, which take no context, end with the transaction.
 func (h *hook) limit(ctx context.Context) context.Context {
-	if ctx == context.Background() && h.ctx != nil {
+	if (ctx == context.Background() || ctx == context.TODO()) && h.ctx != nil {
 		return h.ctx
 	}
 	return ctx

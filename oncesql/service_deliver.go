@@ -48,7 +48,7 @@ func (s *Service[Tx]) Deliver(ctx context.Context, address string, value any) (R
 		return Result{}, err
 	}
 	var sent []*oncemq.Message
-	err = h.run(ctx, Attempt{m, 1}, func(ctx context.Context, call txFunc, onBegin func()) error {
+	err = h.run(ctx, Attempt{m, 1}, func(error) {}, func(ctx context.Context, call txFunc, onBegin func()) error {
 		noting := func(ctx context.Context, tx *transaction) error {
 			onBegin()
 			tx.sends = &sends{service: core, isTest: true}

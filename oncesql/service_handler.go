@@ -37,8 +37,10 @@ type HandlerOptions struct {
 // rolled back, and the error acts as that of an [oncemq.Handler]. An outage or a conflict of the database counts no
 // failure. fn must leave the end of tx to the service; [Inbox.Handle] says what happens if it does not.
 //
-// ctx ends at the time limit, and when the grace of a stop does. The transaction then ends too, even if fn goes on. An
-// instance calls no second handler for a message until the first has returned.
+// ctx ends at the time limit, and when the grace of a stop does. The transaction then ends too, even if fn goes on. The
+// limit runs from the call of fn, and never ends a commit. If fn is still running 2 s after the limit, its message goes
+// back to the queue, and counts a failure unless a statement was waiting for the database. An instance calls no second
+// handler for a message until the first has returned. See also [Health.HandlersHang].
 func Handle[Tx, V any](
 	s *Service[Tx], address string, opts *HandlerOptions, fn func(ctx context.Context, tx Tx, value V) error,
 ) {
@@ -93,6 +95,7 @@ type handler struct {
 	workers int
 
 	attached atomic.Bool
+	hanging  atomic.Int64 // running functions whose messages have been taken away
 }
 
 // subscription returns the name of the handler's subscription, or "" for a queue.
@@ -109,7 +112,7 @@ func (h *handler) consume(ctx context.Context, c *oncemq.Client) error {
 		OnError:        func(err *oncemq.ConsumeError) { h.service.report(err) },
 		OnSubscribed:   func() { h.attached.Store(true) },
 		ShutdownGrace:  h.service.opts.StopGrace,
-		HandlerTimeout: connectionWait + h.lifetime() + timeoutGrace,
+		HandlerTimeout: connectionWait + h.lifetime() + timeoutGrace, // only if the limits of run have failed
 	}
 	received.ForService(opts)
 	return oncemq.ConsumeWith(ctx, c, h.address, opts, h.handle)
@@ -119,7 +122,9 @@ func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) 
 	if err := checkID(d.Message); err != nil {
 		return oncemq.Reject(err)
 	}
-	return h.run(ctx, Attempt{d.Message, d.Attempt()}, func(ctx context.Context, call txFunc, onBegin func()) error {
+	a := Attempt{d.Message, d.Attempt()}
+	takeAway := func(cause error) { received.TakeAway(d, cause) }
+	return h.run(ctx, a, takeAway, func(ctx context.Context, call txFunc, onBegin func()) error {
 		work := func(ctx context.Context, tx *transaction) error {
 			err := call(ctx, tx)
 			if err == nil {

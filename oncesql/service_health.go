@@ -14,6 +14,9 @@ type Health struct {
 	Database bool
 	// Broker is true if the service is connected, and all its handlers have attached.
 	Broker bool
+	// HandlersHang is true while all handlers of some queue have outlived their time limit, and have lost their
+	// messages. The instance takes no message of that queue until one returns, so let a liveness probe restart it.
+	HandlersHang bool
 	// Outbox is zero unless the table can be read.
 	Outbox OutboxStatus
 }
@@ -32,8 +35,13 @@ func (s *Service[Tx]) Health(ctx context.Context) (h Health) {
 	if c := l.client.Load(); c != nil && c.IsConnected() { // the handlers no longer change
 		h.Broker = !slices.ContainsFunc(l.handlers, func(h *handler) bool { return !h.attached.Load() })
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	h.HandlersHang = l.isStarted && slices.ContainsFunc(l.handlers, (*handler).allHang)
 	return h
 }
+
+func (h *handler) allHang() bool { return h.hanging.Load() >= int64(h.workers) }
 
 // These pass all of a server's checks for an insert, and MySQL's for the lock of a group.
 const (

@@ -18,7 +18,7 @@ import (
 
 const (
 	// timeoutGrace is how long a transaction outlasts its handler's time limit, so that a handler which heeds its context
-	// ends with a plain rollback.
+	// ends with a plain rollback. The message stays for as long again, so that an interrupted statement can return.
 	timeoutGrace = time.Second
 	// connectionWait limits the wait for a transaction to begin. The inbox tries other connections meanwhile, and needs
 	// minutes to get through a busy pooler.
@@ -52,8 +52,10 @@ func (t *preparedTables) optionsFor(level sql.IsolationLevel, limit time.Duratio
 }
 
 // run makes an attempt within the limits. transact must begin a transaction, call onBegin and call, and commit.
+// takeAway gets the outcome of a function that goes on after its transaction has ended at the limit.
 func (h *handler) run(
-	ctx context.Context, a Attempt, transact func(ctx context.Context, call txFunc, onBegin func()) error,
+	ctx context.Context, a Attempt, takeAway func(error),
+	transact func(ctx context.Context, call txFunc, onBegin func()) error,
 ) error {
 	fn, err := h.bind(a.Message)
 	if err != nil {
@@ -65,13 +67,13 @@ func (h *handler) run(
 	defer limit.Stop()
 	var overrun error
 	call := func(ctx context.Context, tx *transaction) error {
-		defer time.AfterFunc(h.opts.Timeout+timeoutGrace, end).Stop()
 		return h.service.call(ctx, tx, func(native any) (err error) {
 			limited, cancel := context.WithTimeoutCause(ctx, h.opts.Timeout, slowError{h.opts.Timeout})
 			defer cancel()
 			isStalled := tx.Watch(limited, h.opts.Timeout/2)
+			defer h.enforceLimit(end, func() { takeAway(h.explainOverrun(isStalled(true), nil)) })()
 			err = (&work{attempt: a}).run(limited, tx, fn, native)
-			if hasWaited := isStalled(); errors.Is(limited.Err(), context.DeadlineExceeded) {
+			if hasWaited := isStalled(false); errors.Is(limited.Err(), context.DeadlineExceeded) {
 				overrun = h.explainOverrun(hasWaited, err)
 				return errors.Join(overrun, err)
 			}
@@ -90,8 +92,24 @@ func (h *handler) run(
 	return err
 }
 
-// explainOverrun returns the outcome of a handler that has returned err after its time limit. It keeps only the text of
-// err, whose marks may be those of an interrupted statement.
+// enforceLimit first ends the transaction of a function that outlasts its limit, and then takes its message away.
+// Call stop when the function has returned, so that the limit never ends a commit.
+func (h *handler) enforceLimit(endTx, takeAway func()) (stop func()) {
+	ending := time.AfterFunc(h.opts.Timeout+timeoutGrace, endTx)
+	taking := time.AfterFunc(h.opts.Timeout+2*timeoutGrace, func() {
+		h.hanging.Add(1)
+		takeAway()
+	})
+	return func() {
+		ending.Stop()
+		if !taking.Stop() {
+			h.hanging.Add(-1)
+		}
+	}
+}
+
+// explainOverrun returns the outcome of a handler that has outlasted its time limit. It keeps only the text of the
+// handler's err, whose marks may be those of an interrupted statement.
 func (h *handler) explainOverrun(isStalled bool, err error) error {
 	var overrun error = slowError{h.opts.Timeout}
 	if isStalled {

@@ -100,7 +100,7 @@ func (c *stdConn) unhook(ctx context.Context) ending {
 	return c.hook.remove(c.conn)
 }
 
-func (c *stdConn) Watch(ctx context.Context, from time.Duration) (isStalled func() bool) {
+func (c *stdConn) Watch(ctx context.Context, from time.Duration) (isStalled func(isRunning bool) bool) {
 	var wasIdle atomic.Bool
 	timer := time.AfterFunc(from, func() {
 		c.closing.RLock()
@@ -110,7 +110,7 @@ func (c *stdConn) Watch(ctx context.Context, from time.Duration) (isStalled func
 			return nil
 		})
 	})
-	return func() bool { return !timer.Stop() && !wasIdle.Load() }
+	return func(bool) bool { return !timer.Stop() && !wasIdle.Load() }
 }
 
 // hasUnreadRows is safe for concurrent use. It is false for a nil c.

@@ -116,10 +116,25 @@ func (s *session) Call(fn func(native any) error) error {
 	return err
 }
 
-func (s *session) Watch(_ context.Context, from time.Duration) (isStalled func() bool) {
+func (s *session) Watch(_ context.Context, from time.Duration) (isStalled func(isRunning bool) bool) {
 	var before atomic.Int64
 	timer := time.AfterFunc(from, func() { before.Store(s.statements.Load()) })
-	return func() bool { return !timer.Stop() && s.statements.Load() == before.Load() && s.conn.IsClosed() }
+	return func(isRunning bool) bool {
+		return !timer.Stop() && s.statements.Load() == before.Load() && s.isInterrupted(isRunning)
+	}
+}
+
+// isInterrupted reports whether pgx has closed the connection, as it does when it interrupts a statement. While the
+// function runs, only the end of that closing can be read without a race.
+func (s *session) isInterrupted(isRunning bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case <-s.conn.PgConn().CleanupDone():
+		return true
+	default:
+		return !isRunning && s.conn.IsClosed()
+	}
 }
 
 func (s *session) Commit(ctx context.Context) error {

@@ -42,9 +42,9 @@ type Conn interface {
 	Begin(ctx context.Context, o Options) error
 	// Call calls fn with the native transaction.
 	Call(fn func(native any) error) error
-	// Watch returns a function to call when fn has returned. That reports whether one statement has lasted from the
-	// given time until ctx ended.
-	Watch(ctx context.Context, from time.Duration) (isStalled func() bool)
+	// Watch returns a function that reports whether one statement has lasted from the given time until ctx ended. Call
+	// it when fn has returned, or with isRunning set from any goroutine.
+	Watch(ctx context.Context, from time.Duration) (isStalled func(isRunning bool) bool)
 	Commit(ctx context.Context) error
 	Rollback(ctx context.Context) error
 	// TakeWarning reports whether PostgreSQL has warned of a cancelled wait for its standby since the last call.

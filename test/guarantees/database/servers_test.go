@@ -252,6 +252,11 @@ func (b *broker) setPolicy(pattern string, settings map[string]any) {
 
 func (b *broker) depth(queue string) int { return must(b.Depth(b.ctx, queue)) }
 
+func (b *broker) state(queue string) (q adminapi.Queue) {
+	check(adminapi.Call(b.ctx, b.Nodes[0].Admin, http.MethodGet, "/api/v1/queues/"+queue, nil, &q))
+	return q
+}
+
 // onEach runs a test on each kind of database, in parallel.
 func onEach(t *testing.T, test func(t *testing.T, b *broker, db database)) {
 	on(t, test, "sqlite", "pgx", "mysql")

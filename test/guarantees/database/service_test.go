@@ -170,6 +170,57 @@ func TestGoServiceEndsTheTransactionOfAHandlerThatHangs(t *testing.T) {
 	want(t, "sales", db.count("done"), 0)
 }
 
+// The handler ignores its context in a statement that waits, and hangs after that has been interrupted.
+func TestGoServiceCountsNoFailureForAHangingHandlerWhoseStatementWaited(t *testing.T) {
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "pgx")
+	b.setPolicy("sales", map[string]any{"max-failures": 1})
+	holder := must(db.Begin())
+	must(holder.Exec("LOCK TABLE done"))
+	s := newGoService(t, b.URLs(), db.DSN, oncesql.ServiceOptions{})
+	var isHanging atomic.Bool
+	goOn := make(chan struct{})
+	options := &oncesql.HandlerOptions{Concurrency: 2, Timeout: 2 * time.Second}
+	oncesql.Handle(s.Service, "sales", options, func(ctx context.Context, tx pgx.Tx, x purchase) error {
+		if isHanging.Swap(true) {
+			t.Error("a second handler was called")
+		}
+		defer isHanging.Store(false)
+		err := bookSale(context.WithoutCancel(ctx), tx, x)
+		<-goOn
+		return err
+	})
+	check(s.place(b.ctx, "sales", 1))
+	check(s.Start(b.ctx))
+	s.awaitError("a statement waited for the database; it is still running")
+	until("the other worker has returned the message twice", func() bool { return b.state("sales").Redelivered > 2 })
+	check(holder.Rollback())
+	close(goOn)
+	until("the sale is booked", func() bool { return b.depth("sales") == 0 })
+	want(t, "sales", db.count("done"), 1)
+}
+
+func TestGoServiceWhoseHandlerHangsGivesUpAnExclusiveQueue(t *testing.T) {
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "pgx")
+	b.setPolicy("sales", map[string]any{"exclusive": true})
+	hanging := newGoService(t, b.URLs(), db.DSN, oncesql.ServiceOptions{})
+	goOn := make(chan struct{})
+	defer close(goOn)
+	options := &oncesql.HandlerOptions{Concurrency: 1, Timeout: time.Second}
+	oncesql.Handle(hanging.Service, "sales", options, func(context.Context, pgx.Tx, purchase) error {
+		<-goOn
+		return nil
+	})
+	check(hanging.place(b.ctx, "sales", 1))
+	check(hanging.Start(b.ctx))
+	hanging.awaitError("all handlers hang")
+	healthy := newGoService(t, b.URLs(), db.DSN, oncesql.ServiceOptions{})
+	oncesql.Handle(healthy.Service, "sales", nil, bookSale)
+	check(healthy.Start(b.ctx))
+	until("the other instance has booked the sale", func() bool { return db.count("done") == 1 })
+}
+
 func TestGoServiceTakesTransactionsWhileTheBrokerIsDown(t *testing.T) {
 	t.Parallel()
 	b, db := newBroker(t), newDatabase(t, "pgx")
