@@ -156,7 +156,7 @@ func (p *goProbe[Tx]) obey(ctx context.Context, command probeCommand, queue stri
 		err = p.service.Stop(ctx)
 	case "health":
 		health := p.service.Health(ctx)
-		result = probeResult{Database: health.Database, Broker: health.Broker}
+		result = probeResult{Database: health.Database, Broker: health.Broker, HandlersHang: health.HandlersHang}
 	case "transaction":
 		err = p.service.TransactionAt(ctx, levelOf(command.Isolation), func(ctx context.Context, tx Tx) error {
 			return p.play(ctx, tx, command.Steps)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"os/exec"
@@ -28,7 +29,7 @@ import (
 // ID. It exits when its input ends. The commands are:
 //
 //	start, stop  those calls of the service
-//	health       the result has "database" and "broker"
+//	health       the result has "database", "broker" and "handlersHang"
 //	transaction  plays the steps in a transaction of the service
 //	own          plays them in the program's own transaction, on the pool that it has passed
 //	deliver      gives them to the call for unit tests; the result has "outcome", and the addresses in "sent"
@@ -80,10 +81,11 @@ type probeLine struct {
 }
 
 type probeResult struct {
-	Database bool     `json:"database"`
-	Broker   bool     `json:"broker"`
-	Outcome  string   `json:"outcome"`
-	Sent     []string `json:"sent"`
+	Database     bool     `json:"database"`
+	Broker       bool     `json:"broker"`
+	HandlersHang bool     `json:"handlersHang"`
+	Outcome      string   `json:"outcome"`
+	Sent         []string `json:"sent"`
 }
 
 // script is a handler's value. Attempts after the first play Later, if there is any.
@@ -222,6 +224,7 @@ type probe struct {
 	commands *json.Encoder
 	lastID   int
 	lines    []probeLine
+	log      strings.Builder
 	hasEnded bool
 }
 
@@ -230,8 +233,8 @@ func (c *matrixCell) newProbe(config probeConfig) *probe {
 	config.Database = cmp.Or(config.Database, c.url.String())
 	cmd := c.way.command(c.T, string(must(json.Marshal(config))))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	cmd.Stderr = c.Output()
 	p := &probe{cell: c, commands: json.NewEncoder(must(cmd.StdinPipe()))}
+	cmd.Stderr = io.MultiWriter(c.Output(), p)
 	lines := bufio.NewScanner(must(cmd.StdoutPipe()))
 	check(cmd.Start())
 	p.kill = func() {
@@ -264,6 +267,17 @@ func (p *probe) locked(do func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	do()
+}
+
+// Write takes the probe's standard error.
+func (p *probe) Write(text []byte) (int, error) {
+	p.locked(func() { p.log.Write(text) })
+	return len(text), nil
+}
+
+func (p *probe) hasLogged(text string) (found bool) {
+	p.locked(func() { found = strings.Contains(p.log.String(), text) })
+	return found
 }
 
 // ask sends a command, and returns a function that waits for its answer.

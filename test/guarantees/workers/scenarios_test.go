@@ -101,6 +101,28 @@ var scenarios = []scenario{
 		promise: "A send after the handler has returned fails, and joins no transaction.",
 	},
 
+	// One customer's trouble, with two handlers and no policy
+	{
+		name: "shared-groups", play: sharesGroups, needs: handlerPool, rank: essential,
+		promise: "A handler that hangs holds up only its own group.",
+	},
+	{
+		name: "waiting-messages", play: passesWaitingMessages, needs: handlerPool, rank: essential,
+		promise: "A message that is retried later waits in the broker, with its group, and `why` has its error.",
+	},
+	{
+		name: "outage", play: slowsDownInAnOutage, needs: handlerPool,
+		promise: "The worker slows down while every message is retried later.",
+	},
+	{
+		name: "first-retries", play: takesTurnsWithFirstRetries, needs: handlerPool,
+		promise: "The retries that have no pause take turns with first attempts.",
+	},
+	{
+		name: "busy-groups", play: takesTurnsWithBusyGroups, needs: handlerPool,
+		promise: "A quiet group does not wait for the backlogs of busy ones.",
+	},
+
 	// Addresses
 	{
 		name: "selector", play: selects,
