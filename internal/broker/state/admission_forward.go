@@ -222,7 +222,7 @@ func (am *admission) expire(mi uint32) {
 		switch {
 		case s.deleting: // its deletion job releases the message
 		case am.deliveries.wasHeld(s, mi):
-		case di != 0 && (am.deliveries.records.At(di).link != 0 || am.deliveries.records.At(di).flags&deliverySkipped != 0):
+		case di != 0 && (am.deliveries.records.At(di).link != 0 || am.deliveries.records.At(di).phase == phaseSkipped):
 		case di != 0 || seq >= s.priority(seq).cursor:
 			if turn == 0 {
 				am.store.rearm(mi)

@@ -55,7 +55,7 @@ func (bl *backlog) has(s *subscription, mi uint32) bool {
 	}
 	if di := bl.deliveries.of(s, mi); di != 0 {
 		d := bl.deliveries.records.At(di)
-		return d.flags&deliverySkipped == 0 && (d.link != 0 || d.gen == s.purgeGen)
+		return d.phase != phaseSkipped && (d.link != 0 || d.gen == s.purgeGen)
 	}
 	pr := s.priority(seq)
 	return seq >= max(pr.cursor, pr.purgeTo) && bl.store.selects(s, mi)
@@ -78,9 +78,8 @@ func (bl *backlog) isRestricted(s *subscription, di uint32) bool {
 // and otherwise in s.returned.
 func (bl *backlog) reinsert(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
-	d.gen = s.purgeGen
 	seq := bl.store.messages.At(d.message).seq
-	excluded, ok := bl.deliveries.excluded[di]
+	_, ok := bl.deliveries.excluded[di]
 	// If the list is full, dispatcher.requeue normally dead-letters the message before it gets here. A queue that
 	// is its own dead-letter queue cannot do that. It keeps the message and drops the exclusions, so at worst a
 	// link gets a message again that it has refused.
@@ -89,8 +88,7 @@ func (bl *backlog) reinsert(s *subscription, di uint32) {
 		ok = false
 	}
 	if ok {
-		at, _ := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare)
-		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, excluded})
+		bl.deliveries.setPhase(s, di, phaseRestricted)
 	} else {
 		bl.pushReturned(s, seq, di)
 	}
@@ -125,21 +123,19 @@ func (bl *backlog) exclude(l *link, di uint32) bool {
 // forgetExclusions drops the exclusions of ended links from the restricted messages of s. A message that has no
 // exclusions left moves to s.returned.
 func (bl *backlog) forgetExclusions(s *subscription) {
-	keep := s.restricted[:0]
-	for _, p := range s.restricted {
-		var di uint32
-		if pruneExclusions(s, &p.excluded) {
-			di = bl.deliveries.of(s, bl.pager.find(s.address, p.seq))
-			bl.deliveries.keepExclusions(di, p.excluded)
+	bl.entry.steps += len(s.restricted) / passedPerStep // scanning the list costs a fraction of a step per element
+	for _, p := range slices.Clone(s.restricted) {
+		if !pruneExclusions(s, &p.excluded) {
+			continue
 		}
+		di := bl.deliveries.of(s, bl.pager.find(s.address, p.seq))
+		bl.deliveries.keepExclusions(di, p.excluded)
 		if p.excluded.n > 0 {
-			keep = append(keep, p)
+			bl.deliveries.setPhase(s, di, phaseRestricted)
 		} else {
 			bl.pushReturned(s, p.seq, di)
 		}
 	}
-	bl.entry.steps += len(s.restricted) / passedPerStep // scanning the list costs a fraction of a step per element
-	s.restricted = keep
 	bl.subscriptions.requestDispatch(s)
 }
 
@@ -157,7 +153,7 @@ func (bl *backlog) detachWaiting(s *subscription, mi uint32) {
 	// A purged or delayed message is in neither s.returned nor s.restricted.
 	d := bl.deliveries.records.At(di)
 	purged := d.gen != s.purgeGen
-	if !purged && d.flags&deliveryDelayed == 0 {
+	if !purged && !d.phase.isSetAside() {
 		bl.take(s, seq, mi)
 	}
 	bl.dropDelivery(s, di)
@@ -204,16 +200,16 @@ func (bl *backlog) returnedDelivery(s *subscription, seq uint64, gen uint32) uin
 	}
 	di := bl.deliveries.of(s, bl.pager.find(s.address, seq))
 	d := bl.deliveries.records.At(di)
-	skipped := d.flags&deliverySkipped != 0 && bl.cluster.has(command.SkippedAreNotReturned)
-	if d.link != 0 || d.gen != gen || d.flags&deliveryDelayed != 0 || skipped {
+	skipped := d.phase == phaseSkipped && bl.cluster.has(command.SkippedAreNotReturned)
+	if d.link != 0 || d.gen != gen || d.phase.isSetAside() || skipped {
 		return 0
 	}
 	return di
 }
 
 // skipIfAhead makes the cursor of s pass over a topic's message that s no longer needs but other subscriptions
-// do. If the cursor has yet to reach the message, it adds a skip marker, which is a delivery with the flag
-// deliverySkipped. Without the marker, s would deliver the message later.
+// do. If the cursor has yet to reach the message, it adds a skip marker, which is a delivery in
+// phaseSkipped. Without the marker, s would deliver the message later.
 func (bl *backlog) skipIfAhead(s *subscription, mi uint32) {
 	if seq := bl.store.messages.At(mi).seq; !s.deleting && seq >= s.priority(seq).cursor &&
 		bl.deliveries.of(s, mi) == 0 {
@@ -243,7 +239,8 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 	if s.groups != nil {
 		s.groups.unowned.Remove(seq)
 	}
-	if bl.deliveries.of(s, mi) == 0 {
+	di := bl.deliveries.of(s, mi)
+	if di == 0 {
 		switch pr := s.priority(seq); {
 		case seq == pr.cursor:
 			pr.cursor++
@@ -257,12 +254,18 @@ func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 		}
 		return
 	}
-	if at, found := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare); found {
-		s.restricted = slices.Delete(s.restricted, at, at+1)
-		return
+	d := bl.deliveries.records.At(di)
+	if !d.phase.isWaiting() || !d.isListed(s) {
+		panic("state: took a returned message that was not waiting")
 	}
-	bl.takeReturned(s, seq, mi)
-	bl.noteStaleLevel4(s, seq)
+	from, code := d.phase, s.waitsAs(seq, bl.store.groupCode(mi))
+	bl.deliveries.setPhase(s, di, phaseMoving)
+	if from == phaseDue && s.groups != nil {
+		bl.unindexRetry(s, seq, code)
+	}
+	if from != phaseRestricted {
+		bl.noteStaleLevel4(s, seq)
+	}
 }
 
 // activeLink returns the active link of an exclusive subscription. Only that link gets

@@ -52,10 +52,7 @@ func (bl *backlog) delay(a *address, mi uint32, at int64) {
 // delayFor gives s a delayed delivery of a message of which it has none, so that its cursor passes over the message.
 // Once the message is due, it waits among the returned messages.
 func (bl *backlog) delayFor(s *subscription, mi uint32) {
-	d := bl.deliveries.records.At(bl.takeUnread(s, mi))
-	d.flags |= deliveryDelayed
-	d.gen = s.purgeGen
-	s.delayed.Add(bl.store.messages.At(mi).seq)
+	bl.deliveries.setPhase(s, bl.takeUnread(s, mi), phaseDelayed)
 }
 
 // takeUnread gives s a delivery of a message of which it has none, and returns it. The caller decides where it waits.

@@ -92,7 +92,7 @@ func (bl *backlog) openTo(s *subscription, l *link, mi uint32) (count uint32, ou
 
 // pushReturned adds a message to s.returned, and to the index of its group.
 func (bl *backlog) pushReturned(s *subscription, seq uint64, di uint32) {
-	bl.addReturned(s, seq, bl.deliveries.records.At(di))
+	bl.deliveries.setPhase(s, di, bl.deliveries.records.At(di).waitingPhase(exclusions{}))
 	bl.pruneStaleLevel4(s)
 	bl.indexReturned(s, seq)
 }

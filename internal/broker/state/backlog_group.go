@@ -265,7 +265,7 @@ func (bl *backlog) assignGroup(s *subscription, g *group, l *link) {
 // A delivery that was put on hold stays in its group until endHold.
 func (bl *backlog) leaveGroup(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
-	if d.flags&deliveryGrouped == 0 || d.hold != neverHeld {
+	if d.flags&deliveryGrouped == 0 || d.wasHeld {
 		return
 	}
 	d.flags &^= deliveryGrouped
@@ -274,7 +274,7 @@ func (bl *backlog) leaveGroup(s *subscription, di uint32) {
 	}
 	g := s.groups.byID[bl.store.groupCode(d.message)>>1]
 	g.held--
-	goesOn := d.flags&deliveryDelayed != 0 && g.owner != lockedGroup && s.groups.removeBackoff(g)
+	goesOn := d.phase.isSetAside() && g.owner != lockedGroup && s.groups.removeBackoff(g)
 	switch {
 	case g.held == 0 && (g.closed || g.owner == lockedGroup):
 		bl.forgetGroup(s, g)

@@ -12,12 +12,9 @@ package state
 func (bl *backlog) hold(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
 	msg := bl.store.messages.At(d.message)
-	d.flags |= deliveryDelayed
-	d.gen = s.purgeGen
+	d.wasHeld, d.retry, d.timed = true, false, false
+	bl.deliveries.setPhase(s, di, phaseOnHold)
 	bl.lockGroup(s, di)
-	d.hold, d.retry, d.timed = onHold, false, false
-	s.ensureRetries().onHold.Add(msg.seq)
-	s.retries.failing.Add(msg.seq)
 	bl.deliveries.mark(di)
 	if s.isQueue() { // in a topic, the timer is that of all subscriptions
 		bl.store.forgetTimer(msg)
@@ -30,24 +27,21 @@ func (bl *backlog) hold(s *subscription, di uint32) {
 // release makes a delivery that is on hold wait for a consumer, with all attempts of a new message.
 func (bl *backlog) release(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
-	s.retries.onHold.Remove(bl.store.messages.At(d.message).seq)
-	d.flags &^= deliveryDelayed
-	d.hold, d.failures = released, 0
+	d.failures = 0
 	bl.noteHoldUp(s, d, 0)
 	bl.deliveries.mark(di)
 	bl.reinsert(s, di)
 }
 
 // endHold makes a delivery an ordinary one again, if it was put on hold. It must not be waiting. The caller then lets
-// it leave its group.
+// it leave its group and its phase.
 func (bl *backlog) endHold(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
-	if d.hold == neverHeld {
+	if !d.wasHeld {
 		return
 	}
-	d.hold = neverHeld
+	d.wasHeld = false
 	if !s.unreachable() {
-		s.ensureRetries().onHold.Remove(bl.store.messages.At(d.message).seq)
 		bl.noteHoldUp(s, d, 0)
 		bl.store.rearm(d.message)
 	}

@@ -60,16 +60,9 @@ func (bl *backlog) backoffDelay(s *subscription, d *delivery) int64 {
 // startBackoff delays a returned message for ms milliseconds. After that it waits at its original position.
 func (bl *backlog) startBackoff(s *subscription, di uint32, ms int64) {
 	d := bl.deliveries.records.At(di)
-	d.flags |= deliveryDelayed
-	d.gen = s.purgeGen
-	seq := bl.store.messages.At(d.message).seq
-	s.delayed.Add(seq)
-	if d.death == 0 {
-		s.addRetrying(seq, d)
+	bl.deliveries.setPhase(s, di, d.pausingPhase())
+	if d.phase == phaseBackingOff {
 		bl.noteHoldUp(s, d, ms)
-	} else {
-		s.removeRetrying(seq)
-		s.retries.forgetFailing(seq)
 	}
 	bl.reviewLock(s, di)
 	at := bl.cluster.wall.after(ms)

@@ -8,7 +8,7 @@ import (
 )
 
 // This file tells due retries from the other waiting messages, so that dispatcher_share.go can let those pass. A due
-// retry is a returned message whose delivery has the flag retry. mi is the slab index of a message.
+// retry is a returned message whose delivery is in phaseDue.
 
 // retries is what a subscription knows about its failed messages. Only share is stored.
 type retries struct {
@@ -46,66 +46,6 @@ func (s *subscription) ensureRetries() *retries {
 		s.retries = &retries{others: s.returned.Clone()}
 	}
 	return s.retries
-}
-
-// addRetrying adds a message whose back-off begins to s.retrying.
-func (s *subscription) addRetrying(seq uint64, d *delivery) {
-	s.retrying.Add(seq)
-	if d.failures > 0 && !d.timed {
-		s.ensureRetries().afterFailure.Add(seq)
-	}
-}
-
-// removeRetrying removes a message from s.retrying, and reports whether it was there.
-func (s *subscription) removeRetrying(seq uint64) bool {
-	if s.retries != nil {
-		s.retries.afterFailure.Remove(seq)
-	}
-	return s.retrying.Remove(seq)
-}
-
-// addReturned adds a message to s.returned.
-func (bl *backlog) addReturned(s *subscription, seq uint64, d *delivery) {
-	if d.hold == released {
-		s.ensureRetries().released.Add(seq)
-	}
-	switch {
-	case d.retry:
-		s.ensureRetries().due.Add(seq)
-		s.retries.line.Add(dueRetry{seq, d.dueSince, s.waitsAs(seq, bl.store.groupOf(s.address, seq))})
-		bl.totals.dueRetries++
-	case d.attempt >= d.count+2:
-		s.ensureRetries().bounced.Add(seq)
-		s.retries.others.Add(seq)
-	case s.retries != nil:
-		s.retries.others.Add(seq)
-	}
-	s.returned.Add(seq)
-}
-
-// takeReturned removes a message from s.returned, which must have it.
-func (bl *backlog) takeReturned(s *subscription, seq uint64, mi uint32) {
-	if !s.returned.Remove(seq) {
-		panic("state: took a returned message that was not waiting")
-	}
-	if s.retries == nil {
-		return
-	}
-	code := s.waitsAs(seq, bl.store.groupCode(mi))
-	s.retries.released.Remove(seq)
-	s.retries.others.Remove(seq)
-	if bl.policies.holdsForBounced(s) {
-		bl.subscriptions.requestDispatch(s)
-	}
-	s.retries.bounced.Remove(seq)
-	if !s.retries.due.Remove(seq) {
-		return
-	}
-	s.retries.line.Remove(dueRetry{seq: seq, since: bl.deliveries.records.At(bl.deliveries.of(s, mi)).dueSince})
-	bl.totals.dueRetries--
-	if s.groups != nil {
-		bl.unindexRetry(s, seq, code)
-	}
 }
 
 // forgetFailing removes a message from r.failing. r may be nil.

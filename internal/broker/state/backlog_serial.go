@@ -48,7 +48,7 @@ func (bl *backlog) lockGroup(s *subscription, di uint32) {
 	if code == 0 || d.flags&deliveryGrouped != 0 || bl.deliveries.excluded[di].n > 0 {
 		return
 	}
-	isSticky := d.flags&deliveryDelayed != 0 && !bl.policies.serial(s.address)
+	isSticky := d.phase.isSetAside() && !bl.policies.serial(s.address)
 	if isSticky && !s.grouping() {
 		bl.joinHeldGroups(s)
 	}

@@ -11,7 +11,7 @@ import (
 // message.refCount. It is not stored, because Load can recompute it.
 //
 // A subscription that must not get a message ahead of its cursor has a skip marker for it, which is a delivery
-// with the flag deliverySkipped. A subscription with a skip marker does not count as a reference.
+// in phaseSkipped. A subscription with a skip marker does not count as a reference.
 //
 // mi and di are the slab indexes of a message and of a delivery, which is a message's state in one
 // subscription. A step is the unit in which the work of a log entry is limited, roughly the cost of touching
@@ -103,7 +103,7 @@ func (bl *backlog) dropSkipMarker(s *subscription, mi uint32) {
 	if s.isQueue() || mi == 0 {
 		return
 	}
-	if di := bl.deliveries.of(s, mi); di != 0 && bl.deliveries.records.At(di).flags&deliverySkipped != 0 {
+	if di := bl.deliveries.of(s, mi); di != 0 && bl.deliveries.records.At(di).phase == phaseSkipped {
 		bl.deliveries.drop(s, di)
 	}
 }
@@ -206,7 +206,6 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 // keepMatch makes a message that lies before the cursor of s, and that its selector matches, wait in s.
 func (bl *backlog) keepMatch(s *subscription, seq uint64, mi uint32) {
 	di := bl.deliveries.create(s, mi)
-	bl.deliveries.records.At(di).gen = s.purgeGen
 	bl.deliveries.mark(di)
 	bl.pushReturned(s, seq, di)
 }
@@ -218,7 +217,7 @@ func (bl *backlog) releaseForDeleted(s *subscription, pr *priorityState, mi uint
 	bl.history.recordDeleted(s, mi)
 	switch di := bl.deliveries.of(s, mi); {
 	case di != 0:
-		skipMarker := bl.deliveries.records.At(di).flags&deliverySkipped != 0
+		skipMarker := bl.deliveries.records.At(di).phase == phaseSkipped
 		bl.deliveries.drop(s, di)
 		s.remaining--
 		if !skipMarker {

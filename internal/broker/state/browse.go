@@ -358,8 +358,8 @@ func (v *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 		d := v.deliveries.records.At(di)
 		b.Count = d.count
 		b.Held = d.link != 0
-		b.Delayed = d.flags&deliveryDelayed != 0
-		if d.hold != neverHeld {
+		b.Delayed = d.phase.isSetAside()
+		if d.wasHeld {
 			b.Expires = 0
 		}
 	}

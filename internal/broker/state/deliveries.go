@@ -68,6 +68,7 @@ type delivery struct {
 	count     uint32 // AMQP's delivery-count
 	failures  uint32 // failures that count towards the redelivery limit
 	gen       uint32 // the subscription's purgeGen when it was returned or delayed
+	phase     phase
 	flags     uint8
 	timed     bool // at its last return, the consumer named the time of the next attempt
 	retry     bool // a back-off of it has ended while its subscription shared time (dispatcher_share.go)
@@ -77,13 +78,15 @@ type delivery struct {
 	// calls counts the returns that were an act of its handler. Only monitoring reads it, and it is not stored.
 	calls uint16
 	death pendingDeath // zero unless it is a dead letter that waits for disk space
-	hold  holdState
+	// wasHeld is true from when it is put on hold until it leaves. Once released, it is like any other except that it
+	// keeps its lock.
+	wasHeld bool
 }
 
 const (
 	deliverySeen    = 1 << iota // a client may have seen it, so first-acquirer is false
-	deliverySkipped             // a skip marker: the subscription's cursor must pass over the message
-	deliveryDelayed             // delayed or in back-off; no link holds it
+	storedSkipped               // only on disk: phaseSkipped
+	storedSetAside              // only on disk: any phase that is set aside
 	deliveryDirty               // is in dirty.deliveries
 	deliveryStored              // has a key on disk
 	deliveryMarked              // temporary mark, which one command sets and clears again
@@ -93,7 +96,7 @@ const (
 
 // isFailing reports whether d belongs in retries.failing, unless it is purged.
 func (d *delivery) isFailing() bool {
-	return (d.failures > 0 || d.timed || d.retry || d.hold != neverHeld) && d.death == 0
+	return (d.failures > 0 || d.timed || d.retry || d.wasHeld) && d.death == 0
 }
 
 // purged reports whether a message has been purged from s, and is only waiting for the job to drop it.
@@ -107,19 +110,10 @@ func (dl *deliveryTable) purged(s *subscription, seq uint64, mi uint32) bool {
 	return d.link == 0 && d.gen != s.purgeGen
 }
 
-// holdState says whether a delivery has been put on hold (backlog_hold.go).
-type holdState uint8
-
-const (
-	neverHeld holdState = iota
-	onHold              // it waits for an operator
-	released            // an operator has ended its hold, and it is like any other except that it keeps its lock
-)
-
 // wasHeld reports whether a message is on hold in s, or has been.
 func (dl *deliveryTable) wasHeld(s *subscription, mi uint32) bool {
 	di := dl.of(s, mi)
-	return di != 0 && dl.records.At(di).hold != neverHeld
+	return di != 0 && dl.records.At(di).wasHeld
 }
 
 // expired reports whether a message has expired for s. Like a dead letter, one that was put on hold never does.
@@ -134,7 +128,7 @@ func (dl *deliveryTable) scheduled(s *subscription, mi uint32) bool {
 	if di == 0 {
 		return dl.unreadDelayed(s, mi)
 	}
-	return dl.records.At(di).flags&deliveryDelayed != 0 && dl.records.At(di).attempt == 0
+	return dl.records.At(di).phase == phaseDelayed
 }
 
 // unreadDelayed reports whether a message that s has is a topic's delayed message that s has yet to reach.
@@ -196,6 +190,7 @@ func (dl *deliveryTable) abandon(l *link) {
 	for di := l.first; di != 0; di = dl.records.At(di).next {
 		dl.unpin(di)
 		dl.records.At(di).link = 0
+		dl.setPhase(l.sub, di, phaseMoving)
 	}
 	l.first = 0
 	l.last = 0
@@ -226,9 +221,8 @@ func (dl *deliveryTable) held(l *link, ref command.DeliveryRef) uint32 {
 // addSkipMarker tells the cursor of s to pass over a message.
 func (dl *deliveryTable) addSkipMarker(s *subscription, mi uint32) {
 	di := dl.create(s, mi)
-	dl.records.At(di).flags |= deliverySkipped
+	dl.setPhase(s, di, phaseSkipped)
 	dl.mark(di)
-	s.address.skipMarkers++
 }
 
 // drop deletes a delivery that no link holds.
@@ -237,16 +231,10 @@ func (dl *deliveryTable) drop(s *subscription, di uint32) {
 	msg := dl.store.messages.At(d.message)
 	s.deliveries--
 	dl.store.noteDelivery(s, dl.store.chunks.At(msg.chunk), msg.seq, false)
-	if d.flags&deliverySkipped != 0 {
-		s.address.skipMarkers--
+	if d.phase.isSetAside() && dl.policies.awaitsRetry(s) {
+		dl.subscriptions.requestDispatch(s)
 	}
-	if d.flags&deliveryDelayed != 0 {
-		if dl.policies.awaitsRetry(s) {
-			dl.subscriptions.requestDispatch(s)
-		}
-		s.delayed.Remove(msg.seq)
-		s.removeRetrying(msg.seq)
-	}
+	dl.setPhase(s, di, phaseMoving)
 	s.retries.forgetFailing(msg.seq)
 	dl.detach(di)
 	if d.flags&deliveryStored != 0 {
@@ -277,7 +265,7 @@ func (dl *deliveryTable) isWaiting(s *subscription, seq uint64, mi uint32) bool 
 		return seq >= s.priority(seq).cursor
 	}
 	d := dl.records.At(di)
-	return d.link == 0 && d.gen == s.purgeGen && d.flags&(deliveryDelayed|deliverySkipped) == 0
+	return d.phase.isWaiting() && d.gen == s.purgeGen
 }
 
 // backOffUntil sets the end of a back-off. A queue uses the message's timer. In a topic, each subscription's

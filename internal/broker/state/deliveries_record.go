@@ -49,6 +49,9 @@ func (dl *deliveryTable) flushDeliveries() {
 	d.deliveries, d.freed = d.deliveries[:0], d.freed[:0]
 }
 
+// storedFlags are the bits of delivery.flags that are written to disk.
+const storedFlags = deliverySeen | deliveryGrouped
+
 // The flags of a stored delivery record have the reason of its pending death in two bits, and delivery.timed in one.
 const (
 	storedDeathShift = 4
@@ -62,7 +65,8 @@ const (
 	storedRetry        = 1 << 4
 	storedBegan        = 1 << 5
 	storedDueSince     = 1 << 6
-	storedHoldShift    = 7
+	storedOnHold       = 1 << 7
+	storedReleased     = 1 << 8
 )
 
 func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
@@ -79,6 +83,11 @@ func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 	dst = putUint(dst, uint64(d.failures))
 	dst = putUint(dst, uint64(d.gen))
 	flags := d.flags&storedFlags | d.death.reason()<<storedDeathShift
+	if d.phase == phaseSkipped {
+		flags |= storedSkipped
+	} else if d.phase.isSetAside() {
+		flags |= storedSetAside
+	}
 	if d.timed {
 		flags |= storedTimed
 	}
@@ -91,7 +100,12 @@ func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 		dst = append(dst, d.death.retries())
 	}
 	e := dl.excluded[di]
-	field := uint64(e.n) | uint64(d.hold)<<storedHoldShift
+	field := uint64(e.n)
+	if d.phase == phaseOnHold {
+		field |= storedOnHold
+	} else if d.wasHeld {
+		field |= storedReleased
+	}
 	if d.retry {
 		field |= storedRetry
 	}
@@ -139,7 +153,7 @@ func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
 	}
 	field := v.Uint()
 	r.retry = field&storedRetry != 0
-	r.hold = holdState(field >> storedHoldShift)
+	r.wasHeld = field&(storedOnHold|storedReleased) != 0
 	if field&storedBegan != 0 {
 		r.began = uint32(v.Uint())
 	}
@@ -155,9 +169,20 @@ func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
 	if s.unreachable() {
 		r.linkID = 0
 	}
-	// A purge drops the exclusions of returned messages in memory only, so they are dropped again here.
-	if r.linkID == 0 && r.gen != s.purgeGen && r.flags&deliveryDelayed == 0 {
-		r.excluded = exclusions{}
+	switch {
+	case r.linkID != 0:
+		r.phase = phaseOut
+	case flags&storedSkipped != 0:
+		r.phase = phaseSkipped
+	case field&storedOnHold != 0:
+		r.phase = phaseOnHold
+	case flags&storedSetAside != 0:
+		r.phase = r.pausingPhase()
+	default:
+		if r.gen != s.purgeGen { // a purge drops the exclusions of returned messages in memory only
+			r.excluded = exclusions{}
+		}
+		r.phase = r.waitingPhase(r.excluded)
 	}
 	return r
 }

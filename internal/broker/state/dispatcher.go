@@ -50,9 +50,6 @@ type dirtyDispatcher struct {
 	kept    []resultRef // single results that were added or forgotten
 }
 
-// storedFlags are the delivery flags that are written to disk.
-const storedFlags = deliverySeen | deliverySkipped | deliveryDelayed | deliveryGrouped
-
 // redeliveryLimit is the default of max-failures (rule C13 in internal/rules.md). The default schedule starts to
 // back off at that failure instead.
 const redeliveryLimit = 10
@@ -90,6 +87,7 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 	d.attempt++
 	l.dispatched++
 	d.order = l.dispatched
+	dp.deliveries.setPhase(l.sub, di, phaseOut)
 	dp.deliveries.chain(l, di)
 	dp.deliveries.pin(di)
 	if l.first == di {
@@ -109,6 +107,7 @@ func (dp *dispatcher) assign(l *link, mi uint32) uint32 {
 func (dp *dispatcher) unassign(l *link, di uint32) {
 	dp.endWork(l, di)
 	dp.deliveries.unchain(l, di)
+	dp.deliveries.setPhase(l.sub, di, phaseMoving)
 	l.updateLoad()
 	dp.deliveries.unpin(di)
 	l.sub.inFlight--
@@ -162,11 +161,6 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	// The subscription has been deleted, and its deletion job drops the message.
 	if s.unreachable() {
 		return
-	}
-	if seq := dp.store.messages.At(d.message).seq; d.isFailing() {
-		s.ensureRetries().failing.Add(seq)
-	} else {
-		s.retries.forgetFailing(seq)
 	}
 	limit := dp.policies.rulesOf(s.address).maxFailures
 	// A rollback cannot be refused. Without space for a copy, the message leaves at its next return or by its timer.

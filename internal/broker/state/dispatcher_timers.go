@@ -35,7 +35,7 @@ func (dp *dispatcher) endDelay(mi uint32) {
 	for left, at := *msg.refCount(), 0; left > 0 && at < len(subs); at++ {
 		s := subs[at]
 		di := dp.deliveries.of(s, mi)
-		delayed := di != 0 && dp.deliveries.records.At(di).flags&deliveryDelayed != 0 && !dp.deliveries.wasHeld(s, mi)
+		delayed := di != 0 && dp.deliveries.records.At(di).phase.isSetAside() && !dp.deliveries.wasHeld(s, mi)
 		if !delayed || s.deleting || dp.deliveries.backoffs[di] != 0 {
 			continue
 		}
@@ -87,14 +87,13 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 		dp.admission.retryDeath(s, di)
 		return d.flags&deliveryGone == 0
 	}
-	s.delayed.Remove(dp.store.messages.At(mi).seq)
 	// An expired message that has waited for disk space has a back-off too, but is no retry.
 	mayBeRetry := d.isFailing() || !dp.cluster.has(command.RetriesTakeTurns)
-	if s.removeRetrying(dp.store.messages.At(mi).seq) && mayBeRetry && dp.policies.sharesTime(s) {
+	if d.phase == phaseBackingOff && mayBeRetry && dp.policies.sharesTime(s) {
 		d.retry = true
 		dp.joinLine(d)
 	}
-	d.flags &^= deliveryDelayed
+	dp.deliveries.setPhase(s, di, phaseMoving)
 	dp.deliveries.forgetBackoff(di)
 	dp.deliveries.mark(di)
 	dp.requeue(s, di)

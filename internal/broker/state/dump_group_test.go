@@ -97,10 +97,10 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		}
 		di, id := m.deliveries.of(s, mi), m.store.groupCode(mi)>>1
 		switch d := m.deliveries.records.At(di); {
-		case d.hold != neverHeld && (d.flags&deliveryGrouped == 0 || gs.byID[id].owner != lockedGroup):
+		case d.wasHeld && (d.flags&deliveryGrouped == 0 || gs.byID[id].owner != lockedGroup):
 			return fmt.Errorf("message %x was put on hold, and does not lock group %x", seq, id)
 		case d.link != 0 || d.flags&deliveryGrouped == 0:
-		case d.flags&deliveryDelayed == 0 && d.hold == neverHeld:
+		case !d.phase.isSetAside() && !d.wasHeld:
 			return fmt.Errorf("message %x counts in group %x, and is neither held nor in back-off", seq, id)
 		case gs.byID[id].owner == lockedGroup:
 			count[id]++

@@ -42,7 +42,7 @@ func (m *Machine) verifyStates(s *subscription) error {
 		}
 		di := m.deliveries.of(s, mi)
 		fresh := di == 0 && (s.isQueue() || seq >= s.priority(seq).cursor)
-		if fresh || di != 0 && m.deliveries.records.At(di).flags&deliverySkipped == 0 {
+		if fresh || di != 0 && m.deliveries.records.At(di).phase != phaseSkipped {
 			bytes += uint64(m.store.messages.At(mi).size & sizeMask)
 		}
 		if di == 0 {
@@ -51,12 +51,12 @@ func (m *Machine) verifyStates(s *subscription) error {
 		switch d := m.deliveries.records.At(di); {
 		case d.link != 0:
 			held += uint64(m.store.messages.At(mi).size & sizeMask)
-		case d.flags&deliveryDelayed == 0:
+		case !d.phase.isSetAside():
 		case d.gen != s.purgeGen:
 			return fmt.Errorf("message %x was purged and is still delayed", seq)
-		case d.hold == onHold != s.retries.isOnHold(seq):
-			return fmt.Errorf("message %x has the hold %d, and its subscription disagrees", seq, d.hold)
-		case d.hold != onHold && m.deliveries.backoffs[di] == 0 && m.store.due(mi) == 0:
+		case d.phase == phaseOnHold != s.retries.isOnHold(seq):
+			return fmt.Errorf("message %x has the phase %d, and its subscription disagrees", seq, d.phase)
+		case d.phase != phaseOnHold && m.deliveries.backoffs[di] == 0 && m.store.due(mi) == 0:
 			return fmt.Errorf("message %x is delayed for ever", seq)
 		}
 	}

@@ -365,8 +365,11 @@ func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
 	if d.retry || d.began != 0 {
 		p("    retry %v since %d, due since %d", d.retry, d.began, d.dueSince)
 	}
-	if d.hold != neverHeld {
-		p("    hold %d", d.hold)
+	if s := m.deliveries.subscriptionOf(d); d.isListed(s) || d.phase.isSetAside() || d.phase == phaseSkipped {
+		p("    phase %d", d.phase)
+	}
+	if d.wasHeld {
+		p("    was held")
 	}
 	if d.timed {
 		p("    timed")
@@ -409,7 +412,7 @@ func (m *Machine) purgedNumbers(s *subscription) (all [][]uint64) {
 				return true
 			}
 			d := m.deliveries.records.At(m.deliveries.of(s, mi))
-			return d.link != 0 || d.gen != x.gen || d.flags&deliveryDelayed != 0
+			return d.link != 0 || d.gen != x.gen || d.phase.isSetAside()
 		}))
 		all = append(all, append([]uint64{uint64(x.gen)}, numbers...))
 	}
@@ -638,7 +641,7 @@ func (m *Machine) verifyQueue(q *address) (total int, err error) {
 			places[seq]++
 			inFlight++
 		}
-		if d.flags&deliveryDelayed != 0 {
+		if d.phase.isSetAside() {
 			places[seq]++
 			if d.gen == s.purgeGen {
 				delayed++

@@ -176,7 +176,7 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 		if mi != 0 {
 			di = m.deliveries.of(s, mi)
 		}
-		switch mark := di != 0 && m.deliveries.records.At(di).flags&deliverySkipped != 0; {
+		switch mark := di != 0 && m.deliveries.records.At(di).phase == phaseSkipped; {
 		case mi == 0 || mark:
 			if unread {
 				taken[at]++
@@ -188,7 +188,7 @@ func (m *Machine) verifySubscription(s *subscription, pending map[uint64]uint32)
 				deliveries++
 				left++
 			}
-		case di != 0 && m.deliveries.records.At(di).flags&deliveryDelayed != 0:
+		case di != 0 && m.deliveries.records.At(di).phase.isSetAside():
 			deliveries++
 			left++
 			pending[seq]++

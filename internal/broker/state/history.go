@@ -139,7 +139,7 @@ func (hs *historian) recordDeleted(s *subscription, mi uint32) {
 	pr := s.priority(seq)
 	pending := seq >= pr.cursor && (!s.deleting || seq < pr.purgeTo)
 	if di := hs.deliveries.of(s, mi); di != 0 {
-		pending = hs.deliveries.records.At(di).flags&deliverySkipped == 0
+		pending = hs.deliveries.records.At(di).phase != phaseSkipped
 	}
 	if pending {
 		hs.recordIfSelected(s, mi, forward.Deleted)

@@ -214,7 +214,7 @@ func (jb *jobs) cleanMessage(s *subscription, r *droppedRun, mi uint32) {
 	} else if di := jb.deliveries.of(s, mi); di != 0 {
 		// A purge spares a message that has a delivery, unless it was delayed at the time of the purge. Either
 		// a link holds it, or it was returned after the purge.
-		if d := jb.deliveries.records.At(di); !a.deleting && (d.flags&deliveryDelayed == 0 || d.gen == s.purgeGen) {
+		if d := jb.deliveries.records.At(di); !a.deleting && (!d.phase.isSetAside() || d.gen == s.purgeGen) {
 			jb.entry.steps++
 			jb.writer.deleteRun(r)
 			return

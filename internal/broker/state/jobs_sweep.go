@@ -161,7 +161,7 @@ func (jb *jobs) review(a *address, mi uint32, since int64) {
 // false.
 func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 	di := jb.deliveries.of(s, mi)
-	if di == 0 || jb.deliveries.records.At(di).flags&deliveryDelayed == 0 {
+	if di == 0 || !jb.deliveries.records.At(di).phase.isSetAside() {
 		return true
 	}
 	jb.entry.steps++
@@ -171,7 +171,7 @@ func (jb *jobs) reviewDelivery(s *subscription, mi uint32, since int64) bool {
 		jb.backlog.unref(s, mi)
 		return false
 	}
-	if !jb.deliveries.scheduled(s, mi) && jb.deliveries.records.At(di).hold != onHold {
+	if !jb.deliveries.scheduled(s, mi) && jb.deliveries.records.At(di).phase != phaseOnHold {
 		jb.backlog.shortenBackoff(s, di, since)
 		jb.backlog.reviewLock(s, di)
 	}

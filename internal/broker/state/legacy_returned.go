@@ -19,7 +19,7 @@ func (bl *backlog) firstReturned(s *subscription) (seq uint64, ok bool) {
 	for len(s.staleReturns) > 0 && (!ok || seqnum.Compare(s.staleReturns[0], seq) < 0) {
 		stale := s.staleReturns[0]
 		di := bl.returnedDelivery(s, stale, s.purgeGen)
-		if di != 0 && bl.deliveries.excluded[di].n == 0 && bl.deliveries.records.At(di).flags&deliverySkipped == 0 {
+		if di != 0 && bl.deliveries.excluded[di].n == 0 && bl.deliveries.records.At(di).phase != phaseSkipped {
 			return stale, true
 		}
 		s.staleReturns.Pop()

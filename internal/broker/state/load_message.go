@@ -94,8 +94,8 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	c := m.store.chunk(a, seq>>chunkBits)
 	s.deliveries++
 	m.store.noteDelivery(s, m.store.chunks.At(c), seq, true)
-	m.countDelivery(s, c, seq, r.flags&deliverySkipped != 0)
-	if r.isFailing() && !s.unreachable() && (r.linkID != 0 || r.gen == s.purgeGen) {
+	m.countDelivery(s, c, seq, r.phase == phaseSkipped)
+	if r.phase == phaseOut && r.isFailing() {
 		s.ensureRetries().failing.Add(seq)
 	}
 	switch {
@@ -108,24 +108,14 @@ func (m *loader) delivery(k, v *varint.Reader) error {
 	default:
 		m.deliveries.notePaged(c, m.store.shareOf(m.store.chunks.At(c), s.slot), seq, r.overlay, r.backoff)
 	}
+	m.deliveries.list(s, seq, &r.delivery, r.excluded)
 	switch {
-	case r.flags&deliverySkipped != 0:
-		a.skipMarkers++
 	case s.unreachable():
-	case r.flags&deliveryDelayed == 0:
-		m.restoreReturned(s, seq, &r)
-	case r.gen != s.purgeGen:
-	case r.hold == onHold:
-		s.ensureRetries().onHold.Add(seq)
-	default:
-		s.delayed.Add(seq)
-		if r.attempt > 0 && r.death == 0 {
-			s.addRetrying(seq, &r.delivery)
-		}
-		if r.attempt >= loopingAttempts {
-			r.excused = true // nothing else leads to a back-off
-			m.addresses.noteLoop(s, seq, &r.delivery)
-		}
+	case r.gen != s.purgeGen && r.phase.isWaiting():
+		s.restorePurged(seq, r.gen)
+	case r.gen == s.purgeGen && r.phase == phaseBackingOff && r.attempt >= loopingAttempts:
+		r.excused = true // nothing else leads to a back-off
+		m.addresses.noteLoop(s, seq, &r.delivery)
 	}
 	if r.flags&deliveryGrouped != 0 && !s.unreachable() {
 		return m.countHeld(s, m.store.groupOf(a, seq), &r.delivery)
@@ -149,25 +139,15 @@ func (m *loader) restoreHeld(s *subscription, di uint32, l *link) error {
 	return nil
 }
 
-// restoreReturned adds a loaded delivery that no link holds to one of three lists of s: purgedReturns if it was
-// returned before a purge, restricted if some links must not get it again, and otherwise returned.
-func (m *loader) restoreReturned(s *subscription, seq uint64, d *deliveryRecord) {
-	if d.gen != s.purgeGen {
-		at, found := slices.BinarySearchFunc(s.purgedReturns, d.gen, func(x purgedSet, gen uint32) int {
-			return cmp.Compare(x.gen-s.purgeGen, gen-s.purgeGen) // oldest first, even if the generation has wrapped around
-		})
-		if !found {
-			s.purgedReturns = slices.Insert(s.purgedReturns, at, purgedSet{gen: d.gen})
-		}
-		s.purgedReturns[at].numbers.Add(seq)
-		return
+// restorePurged adds a loaded message that was returned in an earlier purge generation to s.purgedReturns.
+func (s *subscription) restorePurged(seq uint64, gen uint32) {
+	at, found := slices.BinarySearchFunc(s.purgedReturns, gen, func(x purgedSet, gen uint32) int {
+		return cmp.Compare(x.gen-s.purgeGen, gen-s.purgeGen) // oldest first, even if the generation has wrapped around
+	})
+	if !found {
+		s.purgedReturns = slices.Insert(s.purgedReturns, at, purgedSet{gen: gen})
 	}
-	if d.excluded.n > 0 {
-		at, _ := slices.BinarySearchFunc(s.restricted, seq, restrictedMessage.compare)
-		s.restricted = slices.Insert(s.restricted, at, restrictedMessage{seq, d.excluded})
-		return
-	}
-	m.backlog.addReturned(s, seq, &d.delivery)
+	s.purgedReturns[at].numbers.Add(seq)
 }
 
 // positionTail loads the optional parts of a subscription's position. That of the groups has at least two numbers, and
@@ -231,7 +211,7 @@ func (m *loader) countHeld(s *subscription, code uint32, d *delivery) error {
 	g.held++
 	if g.owner == 0 {
 		m.backlog.makeLocked(s, g)
-	} else if g.owner != lockedGroup && d.flags&deliveryDelayed != 0 {
+	} else if g.owner != lockedGroup && d.phase.isSetAside() {
 		s.groups.addBackoff(g)
 	}
 	return nil

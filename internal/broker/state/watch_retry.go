@@ -123,7 +123,7 @@ func (r RetryView) describe(places []RetryPlace, now int64) (all []RetryInfo) {
 		di := v.deliveries.of(s, mi)
 		d := v.deliveries.records.At(di)
 		head := msgcodec.SplitHead(v.store.head(nil, mi))
-		keepsOrder := v.policies.groupsWait(s.address) || d.hold != neverHeld
+		keepsOrder := v.policies.groupsWait(s.address) || d.wasHeld
 		holdsGroup := keepsOrder && len(head.GroupID()) > 0 && v.deliveries.excluded[di].n == 0
 		info := RetryInfo{
 			RetryPlace: place, SubscriptionName: s.options.Name,
@@ -131,7 +131,7 @@ func (r RetryView) describe(places []RetryPlace, now int64) (all []RetryInfo) {
 			HoldsAll: v.policies.awaitsRetry(s) && s.retries.afterFailure.Has(v.store.messages.At(mi).seq),
 			Age:      v.cluster.age(v.store.messages.At(mi).arrival.second(), now),
 			Attempts: uint32(d.calls), Failures: d.failures, LastError: v.deliveries.lastError(s, mi),
-			InFlight: d.link != 0, OnHold: d.hold == onHold,
+			InFlight: d.link != 0, OnHold: d.phase == phaseOnHold,
 		}
 		if s.retrying.Has(place.Position) {
 			info.Due = v.cluster.wall.toWall(v.deliveries.backoffEnd(di))
