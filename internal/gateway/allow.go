@@ -126,6 +126,9 @@ func (k *Consumer) allow() {
 	a.bytes += moreBytes
 	cmd := &c.records.scratch.allow
 	*cmd = command.Allow{Conn: c.id, Link: k.link, Messages: uint32(more), Bytes: uint64(moreBytes)}
+	if k.handlers != command.NoWorker && c.has(command.WorkersShareGroups) {
+		cmd.Handlers = k.handlers
+	}
 	c.records.add(cmd)
 	if k.drain.on {
 		k.fence()

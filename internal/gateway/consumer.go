@@ -68,6 +68,7 @@ type Consumer struct {
 	settlesAtCommit bool        // the client may hold a whole transaction's deliveries, beyond MaxUnsettled
 	earlyCredit     bool        // the port's credit is used before the consumer is open
 	mayBeAhead      func() bool // if not nil, it tells whether the client may be past its oldest delivery
+	handlers        command.Handlers
 
 	phase consumerPhase
 	// closeMode is that of the latest Close, or else Leave. A client may still close a consumer that has ended.
@@ -120,6 +121,9 @@ type ConsumerOptions struct {
 	// the loss of its connection counts no failure, because that could go to the wrong message. Such a consumer ends
 	// when its queue gets a settle-timeout.
 	MayBeAhead func() bool
+	// Handlers is how many handlers the consumer's worker has, or 0 if it is no worker. From feature level 12, a worker
+	// shares its groups with the others.
+	Handlers uint64
 	// EarlyCredit uses credit that the port has before Opened, which saves a log entry. It excludes Resume and Bridge.
 	EarlyCredit bool
 	// Confirm means that the client waits to hear that each outcome is applied, and settles afterwards. In a resumable
@@ -178,6 +182,7 @@ func (k *Consumer) open(o ConsumerOptions) {
 	k.settlesAtCommit = o.SettlesAtCommit
 	k.earlyCredit = o.EarlyCredit
 	k.mayBeAhead = o.MayBeAhead
+	k.handlers = command.Handlers(min(o.Handlers, uint64(command.SeveralHandlers)))
 	open.KeepMessages = o.Subscription.Durable && !o.Replace && c.has(command.ReplacementKeepsMessages)
 	if from.existing() {
 		k.visitor, open.Routing = true, command.AnyRouting // it reads a queue, which may be a topic's

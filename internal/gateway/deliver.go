@@ -87,7 +87,7 @@ func (k *Consumer) onDispatched(e *command.Effect) {
 	}
 	k.outbox.queue.push(dispatched{size: e.Size, payload: payload, Envelope: Envelope{
 		Ref: e.Ref, Incarnation: e.Incarnation, Count: e.Count, First: e.FirstAcquirer, Overlay: e.Overlay,
-		Expires: expires, Order: e.Request, Serial: e.Serial, Unordered: e.Unordered,
+		Expires: expires, Order: e.Request, Serial: e.Serial, Unordered: e.Unordered, MayWait: e.MayWait,
 	}})
 	k.outbox.queueBytes += int(e.Size)
 	if a := &k.replicated; a.messages > 0 {

@@ -16,6 +16,8 @@ type Envelope struct {
 	Serial bool
 	// Unordered means that the message is in no group, and that its queue is not exclusive.
 	Unordered bool
+	// MayWait means that the worker should give the message back with a delay, instead of holding it through a pause.
+	MayWait bool
 	// Expires is in ms since 1970 by Conn.ClusterTime, or 0 for never.
 	Expires int64
 	// Overlay is an encoded AMQP map of message annotations that replace the stored ones, such as a dead letter's.

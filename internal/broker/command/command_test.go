@@ -40,6 +40,7 @@ func samples() []Command {
 		&SenderOpen{Conn: conn, Link: 3, Name: "out", Address: "orders", Resends: true},
 		&SenderEnd{Conn: conn, Link: 3, Closed: true},
 		&Allow{Conn: conn, Link: 3, Messages: 100, Bytes: 1 << 33},
+		&Allow{Conn: conn, Link: 3, Messages: 1, Bytes: 1 << 20, Handlers: SeveralHandlers},
 		&Withdraw{Conn: conn, Link: 3, Request: 8, Received: 9, Unwritten: refs},
 		&Send{Conn: conn, Link: 3, Request: 8, Number: 5, Target: 6, Address: "orders", Routing: Multicast, Create: true, Message: []byte("message")},
 		&SendForget{Conn: conn, Link: 3, Numbers: []uint64{1, 2, 1 << 60}},

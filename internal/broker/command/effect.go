@@ -127,6 +127,7 @@ type Effect struct {
 	MadePermanent bool // the command has removed the Disposal of a queue or subscription
 	Serial        bool // the delivery belongs to a serial group
 	Unordered     bool // the delivery belongs to no group, and its queue is not exclusive
+	MayWait       bool // the delivery's worker should let it wait in the broker, and not hold it through a pause
 	Source        SourceStatus
 	Outcome       TxOutcome
 	Link          uint32

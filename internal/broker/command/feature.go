@@ -392,4 +392,10 @@ const (
 	FalseSendersAreStamped Feature = Level11
 	// ChangesAreGuarded means that a command may have a Fingerprint or an Allowance.
 	ChangesAreGuarded Feature = Level11
+
+	// SettingsKeepSafeRetries keeps the order of groups and the share of retries under every retry setting. It gives
+	// max-failures alone the default's pauses, and redelivery-delay alone its hour.
+	SettingsKeepSafeRetries Feature = Level12
+	// WorkersShareGroups means that Allow may have Handlers.
+	WorkersShareGroups Feature = Level12
 )

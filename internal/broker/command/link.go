@@ -360,7 +360,20 @@ type Allow struct {
 	Link     uint32
 	Messages uint32
 	Bytes    uint64 // the last message may exceed it
+	// Handlers needs feature level 12. It comes with the credit, so that it also reaches the links that were attached
+	// before that level.
+	Handlers Handlers
 }
+
+// Handlers says whether a consumer belongs to a worker, and how many messages that handles at once (C30).
+type Handlers uint8
+
+// The kinds of consumer.
+const (
+	NoWorker        Handlers = iota // it keeps its groups for as long as it is attached
+	OneHandler                      // it owns a group only while it holds one of its messages
+	SeveralHandlers                 // the same, and retries and groups take turns for it
+)
 
 // KindAllow is the kind of Allow.
 const KindAllow Kind = 9
@@ -372,11 +385,22 @@ func (c *Allow) Header() Header {
 	return Header{Kind: KindAllow, Level: Level1, From: FromConn, Conn: c.Conn}
 }
 
+func (c *Allow) level() uint32 {
+	if c.Handlers != NoWorker {
+		return Level12
+	}
+	return Level1
+}
+
 func (c *Allow) append(dst []byte) []byte {
 	dst = appendUint(dst, uint64(c.Conn))
 	dst = appendUint(dst, uint64(c.Link))
 	dst = appendUint(dst, uint64(c.Messages))
-	return appendUint(dst, c.Bytes)
+	dst = appendUint(dst, c.Bytes)
+	if c.Handlers != NoWorker {
+		dst = append(dst, byte(c.Handlers))
+	}
+	return dst
 }
 
 func (c *Allow) decode(r *reader) {
@@ -384,6 +408,13 @@ func (c *Allow) decode(r *reader) {
 	c.Link = r.uint32()
 	c.Messages = r.uint32()
 	c.Bytes = r.Uint()
+	c.Handlers = NoWorker
+	if r.more() {
+		if c.Handlers = Handlers(r.Byte()); c.Handlers > SeveralHandlers {
+			r.Failf("unknown kind of worker %d", c.Handlers)
+		}
+		r.needed(c.Handlers != NoWorker)
+	}
 }
 
 // Withdraw takes back all of a link's replicated credit. It returns the unwritten deliveries to the queue

@@ -81,7 +81,8 @@ func (am *admission) expiresBetweenRetries(s *subscription, mi uint32) bool {
 	}
 	if am.deliveries.exists(s, am.store.messages.At(mi).seq) {
 		d := am.deliveries.records.At(am.deliveries.of(s, mi))
-		if uint64(d.failures) > r.redelivery.atOnce || d.timed || d.retry {
+		mayPause := r.redelivery.delay != 0 || r.holdsFailed
+		if (mayPause && uint64(d.failures) > r.redelivery.atOnce) || d.timed || d.retry {
 			return true
 		}
 	}

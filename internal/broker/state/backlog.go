@@ -34,8 +34,11 @@ type backlog struct {
 	pager         *pager
 	history       *historian
 
-	maxGroups int        // limit on the groups that one subscription remembers
-	published []*address // topics that got messages in this entry
+	maxGroups    int        // limit on the groups that one subscription remembers
+	busyMessages int        // how many waiting messages make a group busy
+	published    []*address // topics that got messages in this entry
+	// lookingAhead has the subscriptions whose turns are unfinished, sorted by ID.
+	lookingAhead []*subscription
 
 	dirty dirtyBacklog
 }
@@ -238,6 +241,7 @@ func (bl *backlog) firstWaiting(s *subscription) (seq uint64, ok bool) {
 func (bl *backlog) take(s *subscription, seq uint64, mi uint32) {
 	if s.groups != nil {
 		s.groups.unowned.Remove(seq)
+		bl.removeFromTurns(s, seq, mi)
 	}
 	di := bl.deliveries.of(s, mi)
 	if di == 0 {

@@ -15,6 +15,7 @@ import (
 
 // Message groups. All messages with the same group-id (AMQP 1.0 section 3.2.4, or JMSXGroupID) go to one link, the
 // group's owner. That is the link that got the first of them, for as long as it is live, which means until it ends.
+// A worker's link owns a group only while it holds one of its messages, as if each of them closed the group.
 // A group changes owner only while none of its messages is in flight, so they are processed in order (rule C11 in
 // internal/rules.md). backlog_serial.go builds serial groups on this, and lets groups wait for a retry.
 //
@@ -30,7 +31,7 @@ type group struct {
 	id     uint32 // its group code (see groupCodeOf), shifted right by one bit
 	stored bool   // has a key on disk
 	marked bool   // is in dirty.groups
-	// closed is true if the last delivered message was marked as the end of the group.
+	// closed is true if the last delivered message was marked as the end of the group, or went to a worker.
 	closed     bool
 	owner      uint64 // ID of the owning link, lockedGroup or 0; an ended link stays the owner until held is 0
 	assignment uint64 // the value of groups.lastAssignment when it got its owner
@@ -223,7 +224,7 @@ func (bl *backlog) joinGroup(s *subscription, l *link, di, code uint32) {
 		bl.assignGroup(s, g, l)
 	}
 	bl.deliveries.records.At(di).flags |= deliveryGrouped
-	if closes := code&1 != 0; closes != g.closed {
+	if closes := code&1 != 0 || l.isWorker(); closes != g.closed {
 		g.closed = closes
 		bl.markGroup(s, g)
 	}
@@ -332,6 +333,20 @@ func (bl *backlog) releaseGroups(l *link) {
 		s.listGroup(g, &s.groups.orphaned) // the link may still count as live
 	}
 	bl.offerGroups(s, s.groups.passedOf(l.id)...)
+}
+
+// shareGroups takes the groups from a link that has become a worker's. It has some only if it was attached before
+// feature level 12.
+func (bl *backlog) shareGroups(l *link) {
+	if l.groupsOwned == 0 {
+		return
+	}
+	bl.entry.steps += l.groupsOwned
+	for _, id := range sortedKeys(l.sub.groups.byID) {
+		if g := l.sub.groups.byID[id]; g.owner == l.id {
+			bl.takeFromOwner(l.sub, g)
+		}
+	}
 }
 
 // resumeGroups makes a link that is attached again the owner of the groups of all deliveries that it holds.

@@ -53,6 +53,7 @@ func (bl *backlog) isUnread(s *subscription, seq uint64) bool {
 // message.
 func (bl *backlog) indexReturned(s *subscription, seq uint64) {
 	code := bl.store.groupOf(s.address, seq)
+	bl.addToTurns(s, seq, code)
 	switch {
 	case s.groups != nil:
 		bl.indexMessage(s, seq, code)
@@ -291,6 +292,7 @@ func (bl *backlog) clearGroupIndex(s *subscription) {
 	if gs == nil {
 		return
 	}
+	bl.subscriptions.dropTurns(s)
 	if ownerless := gs.passedOf(0); len(ownerless) > 0 {
 		bl.offerGroups(s, ownerless...) // this deletes their records
 	}

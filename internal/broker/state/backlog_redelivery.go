@@ -11,7 +11,7 @@ import (
 
 // redelivery holds the back-off settings, which delay a message after a failed attempt. Times are in ms.
 type redelivery struct {
-	atOnce     uint64 // how many failures are followed by no back-off; only the default schedule has any
+	atOnce     uint64 // how many failures are followed by no back-off; only the default's pauses have any
 	delay      uint64 // after the next failure; 0 disables back-off
 	multiplier uint64 // growth factor for each further failure, in hundredths
 	maxDelay   uint64 // upper limit; 0 means maxBackoff

@@ -194,8 +194,10 @@ func (bl *backlog) advanceOne(s *subscription, pr *priorityState) (used int) {
 		bl.history.recordIfSelected(s, mi, forward.Purged)
 		bl.unref(s, mi)
 	case !bl.store.matches(s.filter.selector, mi, 0):
+		bl.removeFromTurns(s, seq, mi) // an operator may have added the selector since
 		bl.unref(s, mi)
 	case bl.deliveries.unreadDelayed(s, mi):
+		bl.removeFromTurns(s, seq, mi)
 		bl.delayFor(s, mi)
 	default:
 		bl.keepMatch(s, seq, mi)

@@ -228,12 +228,22 @@ func (c *chaos) withCredit(x command.Command) []command.Command {
 	if allow.Link == 0 || !c.chance(30) && !c.trait("prefetch", 50) {
 		return []command.Command{x}
 	}
+	allow.Handlers = c.handlers()
 	return []command.Command{x, allow}
+}
+
+// handlers returns the kind of worker that a consumer declares with its credit.
+func (c *chaos) handlers() command.Handlers {
+	if !c.m.cluster.has(command.WorkersShareGroups) || !c.trait("workers", 30) {
+		return command.NoWorker
+	}
+	return pick(c, command.OneHandler, command.SeveralHandlers, command.SeveralHandlers, command.SeveralHandlers)
 }
 
 func (c *chaos) allow(p *peer) *command.Allow {
 	return &command.Allow{
 		Conn: p.id, Link: c.link(p), Messages: uint32(c.amount(6)), Bytes: pick[uint64](c, 0, 50, 1000, 1<<20),
+		Handlers: c.handlers(),
 	}
 }
 

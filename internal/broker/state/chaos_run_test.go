@@ -104,6 +104,7 @@ func (c *chaos) lowerLimits(r *rand.Rand) {
 	for _, limit := range []*int{&c.m.backlog.maxGroups, &c.m.senders.maxLost, &c.m.duplicates.maxWindows} {
 		*limit = anyOf(r, *limit, *limit, 2)
 	}
+	c.m.backlog.busyMessages = anyOf(r, 1, 2, 4)
 	if !c.m.cluster.has(command.WokenLinksStayReady) {
 		c.m.backlog.maxGroups = maxGroups // forgetting a group has a known fault
 	}

@@ -71,7 +71,7 @@ type delivery struct {
 	phase     phase
 	flags     uint8
 	timed     bool // at its last return, the consumer named the time of the next attempt
-	retry     bool // a back-off of it has ended while its subscription shared time (dispatcher_share.go)
+	retry     bool // when it waits, it is a due retry, which shares time with first attempts (dispatcher_share.go)
 	// excused is true if its last return was a failure, or no act of its handler. Only monitoring reads it, and it is
 	// not stored.
 	excused bool

@@ -153,6 +153,9 @@ func (dp *dispatcher) returnDelivery(l *link, di uint32, mode returnMode) {
 	dp.entry.steps++
 	dp.countAttempt(d, mode)
 	d.timed = mode.delay > 0
+	if l.handlers == command.SeveralHandlers && (mode.failure || d.timed) && dp.policies.sharesTime(s) {
+		d.retry = true // it takes turns with the first attempts, even without a pause
+	}
 	if mode.failure {
 		dp.joinLine(d)
 	}

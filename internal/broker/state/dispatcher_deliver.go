@@ -180,7 +180,8 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 			continue
 		}
 		tried = 0
-		used++
+		seq, steps = dp.backlog.takeTurn(l, seq)
+		used += 1 + steps
 		if dp.totals.forwardsWait() && dp.blocks(s, seq) {
 			break
 		}
@@ -206,7 +207,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 // balances reports whether the link that holds the fewest deliveries goes first; see links_load.go.
 func (dp *dispatcher) balances(s *subscription) bool {
 	hasSerialGroups := s.groups != nil && dp.policies.serial(s.address) && dp.cluster.has(command.LightestLinkFirst)
-	return hasSerialGroups || dp.policies.limitsInFlight(s.address)
+	return hasSerialGroups || dp.policies.limitsInFlight(s.address) || (s.groups != nil && s.workers > 0)
 }
 
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.
@@ -326,6 +327,7 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 	}
 	dp.links.spendCredit(l, uint64(dp.store.messages.At(mi).size&sizeMask))
 	dp.announce(l, di)
+	dp.backlog.noteDelivered(l)
 }
 
 // announce emits the effect that makes the node of l's connection send a delivery to the client.
@@ -344,6 +346,7 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 	e.FirstAcquirer = d.flags&deliverySeen == 0
 	e.Serial = d.flags&deliveryGrouped != 0 && dp.policies.serial(l.sub.address)
 	e.Unordered = d.flags&deliveryGrouped == 0 && !dp.policies.exclusive(l.sub)
+	e.MayWait = l.handlers == command.SeveralHandlers && !dp.policies.exclusive(l.sub)
 	dp.addresses.countDelivered(l.sub.address, e.FirstAcquirer)
 	e.Incarnation = l.sub.address.inc
 	e.Size = msg.size & sizeMask

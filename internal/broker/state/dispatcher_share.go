@@ -1,8 +1,8 @@
 package state
 
-// By default, and under groups=serial or retry-for, due retries get a quarter of the consumers' time while other
-// messages wait (rule C30 in internal/rules.md). Those others are called first attempts here, although some have
-// been returned. dispatcher_line.go decides which retry goes.
+// Due retries get a quarter of the consumers' time while other messages wait (rule C30 in internal/rules.md). Those
+// others are called first attempts here, although some have been returned. A retry is due when its back-off ends, or at
+// once if it has none and has failed in a worker with several handlers. dispatcher_line.go decides which retry goes.
 //
 // A due retry never goes before an earlier first attempt. It lets later ones of its priority pass until it is the
 // retries' turn. A retry that goes out of turn has found no first attempt, so it uses spare time and costs nothing.

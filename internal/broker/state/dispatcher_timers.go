@@ -89,7 +89,8 @@ func (dp *dispatcher) makeAvailable(s *subscription, mi uint32) bool {
 	}
 	// An expired message that has waited for disk space has a back-off too, but is no retry.
 	mayBeRetry := d.isFailing() || !dp.cluster.has(command.RetriesTakeTurns)
-	if d.phase == phaseBackingOff && mayBeRetry && dp.policies.sharesTime(s) {
+	isPaced := dp.policies.sharesTime(s) && (d.retry || dp.policies.rulesOf(s.address).pacesRetries())
+	if d.phase == phaseBackingOff && mayBeRetry && isPaced {
 		d.retry = true
 		dp.joinLine(d)
 	}

@@ -29,6 +29,7 @@ func (dp *dispatcher) dispatchAll(budget int) {
 		left, dp.resumeAt = dp.serve(left, dp.resumeAt, &budget)
 	}
 	dp.subscriptions.swapToDispatch(append(left, slices.DeleteFunc(dp.subscriptions.toDispatch, dp.finished)...))
+	dp.backlog.lookAhead(min(budget, dp.entry.scanBudget))
 }
 
 // stopsForLocks reports whether s must deliver nothing because of backlog.locksFillMemory, and tells followBudget.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -33,6 +34,17 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 			p("    failing %x", seq)
 		}
 	}
+	for _, l := range s.links {
+		if l.isWorker() {
+			p("    link %x has handlers %d, and is one of %d workers", l.id, l.handlers, s.workers)
+		}
+	}
+	if t := s.turns; t != nil {
+		p("    turns: last %x, round next %v, unfinished %v", t.last, t.roundNext, t.unfinished)
+		for _, x := range t.priorities {
+			p("    sorted up to %x: %x", x.end&seqnum.CounterMask, slices.Collect(x.messages.From(0)))
+		}
+	}
 	gs := s.groups
 	if gs == nil {
 		return
@@ -53,6 +65,31 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 	}
 }
 
+// verifyTurns checks that s has sorted exactly the waiting messages that it has looked at.
+func (m *Machine) verifyTurns(s *subscription) error {
+	if s.turns == nil {
+		return nil
+	}
+	if s.workers == 0 || s.turns.unfinished != slices.Contains(m.backlog.lookingAhead, s) {
+		return fmt.Errorf("turns for %d workers, unfinished %v", s.workers, s.turns.unfinished)
+	}
+	var want, got []groupedMessage
+	for seq := range numbers(s.address) {
+		if s.sortedAheadOf(seq) != nil && m.backlog.waits(s, seq) {
+			want = append(want, groupedMessage{seq, m.store.groupOf(s.address, seq) >> 1})
+		}
+	}
+	for _, x := range s.turns.priorities {
+		got = slices.AppendSeq(got, x.messages.From(0))
+	}
+	slices.SortFunc(want, groupedMessage.Compare)
+	slices.SortFunc(got, groupedMessage.Compare)
+	if !slices.Equal(got, want) {
+		return fmt.Errorf("the turns have %x, but %x wait", got, want)
+	}
+	return nil
+}
+
 // verifyGroups checks that no two live links hold messages of one group, and that the group index is complete.
 func (m *Machine) verifyGroups(s *subscription) error {
 	if r := s.retries; r != nil && r.due.Len()+r.others.Len() != s.returned.Len() {
@@ -61,7 +98,7 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	if r := s.retries; r != nil && r.due.Len() != uint64(r.line.Len()) {
 		return fmt.Errorf("%d due retries, but %d in line", r.due.Len(), r.line.Len())
 	}
-	if err := verifyLoads(s); err != nil {
+	if err := cmp.Or(verifyLoads(s), m.verifyTurns(s)); err != nil {
 		return err
 	}
 	gs := s.groups

@@ -172,8 +172,18 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 			dst = putUint(dst, max(gs.scan[i], s.priorities[i].cursor)&seqnum.CounterMask)
 		}
 	}
-	if s.retries != nil && s.retries.share != (retryShare{}) {
-		dst = putUint(dst, s.retries.share.encode())
+	var share retryShare
+	if s.retries != nil {
+		share = s.retries.share
+	}
+	if share != (retryShare{}) || s.turns != nil {
+		dst = putUint(dst, share.encode())
+	}
+	if t := s.turns; t != nil {
+		dst = putBools(putUint(dst, uint64(t.last)), t.roundNext, t.unfinished)
+		for i := range t.priorities {
+			dst = putUint(dst, t.priorities[i].end&seqnum.CounterMask)
+		}
 	}
 	return dst
 }
@@ -200,6 +210,9 @@ func (s *subscription) encode(dst []byte) []byte {
 	return append(dst, s.filter.bytes()...)
 }
 
+// storedHandlersShift is where link.handlers is in the byte of its return rule.
+const storedHandlersShift = 4
+
 func (l *link) encode(dst []byte) []byte {
 	dst = putUint(dst, uint64(l.sub.address.inc))
 	if l.sub.ofTopic() {
@@ -217,7 +230,7 @@ func (l *link) encode(dst []byte) []byte {
 	named := l.session != nil && l.session.links[l.name] == l
 	dst = putBools(dst, l.presettled, l.ended, l.failureCounted, l.session != nil, named, l.filter != nil, l.shares,
 		l.lastConsumer != nil)
-	dst = append(dst, byte(l.graceRule), byte(l.returnRule))
+	dst = append(dst, byte(l.graceRule), byte(l.returnRule)|byte(l.handlers)<<storedHandlersShift)
 	if l.session != nil {
 		dst = append(dst, l.session.id[:]...)
 	}

@@ -276,6 +276,10 @@ func (ep *endpoints) changeAllow(c *command.Allow, p *plan) {
 	if l.ended {
 		return
 	}
+	if c.Handlers != command.NoWorker && c.Handlers != l.handlers {
+		ep.links.setHandlers(l, c.Handlers)
+		ep.backlog.shareGroups(l)
+	}
 	ep.links.setCredit(l, min(l.credit+min(c.Messages, maxCredit), maxCredit),
 		min(l.byteCredit+min(c.Bytes, maxByteCredit), maxByteCredit))
 }

@@ -35,7 +35,7 @@ func (op *operator) upgradeTo(level uint32) {
 			op.backlog.endEmptiedPurges(s)
 		}
 	}
-	if command.RetriesKeepOrder.NewIn(level) {
+	if command.RetriesKeepOrder.NewIn(level) || command.SettingsKeepSafeRetries.NewIn(level) {
 		op.applyNewDefaults()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	"github.com/oncemq/oncemq/internal/broker/state/timers"
@@ -71,6 +72,8 @@ type link struct {
 	// shares is true if the link referred to its subscription by ID, as Artemis's core protocol does. Several
 	// such links may read even an unshared subscription.
 	shares bool
+	// handlers says whether it belongs to a worker, which shares its groups with the other consumers.
+	handlers command.Handlers
 
 	filter *filter // nil unless it has a selector or a bypass
 	bypass *bypass
@@ -142,6 +145,9 @@ func (l *link) joinConn() {
 func (lt *linkTable) joinSubscription(l *link) {
 	insertLink(&l.sub.links, l)
 	lt.live.Add(l)
+	if l.isWorker() {
+		l.sub.workers++
+	}
 	if l.filter != nil {
 		lt.startScan(l)
 	}
@@ -164,7 +170,24 @@ func (lt *linkTable) leaveSubscription(l *link) bool {
 		l.filter.scan, l.filter.matched = nil, nil
 	}
 	lt.live.Remove(l)
-	return removeLink(&l.sub.links, l)
+	wasLive := removeLink(&l.sub.links, l)
+	if wasLive && l.isWorker() {
+		if l.sub.workers--; l.sub.workers == 0 {
+			lt.subscriptions.dropTurns(l.sub)
+		}
+	}
+	return wasLive
+}
+
+func (l *link) isWorker() bool { return l.handlers != command.NoWorker }
+
+// setHandlers makes a live link a worker's. A worker stays one.
+func (lt *linkTable) setHandlers(l *link, handlers command.Handlers) {
+	if !l.isWorker() {
+		l.sub.workers++
+	}
+	l.handlers = handlers
+	lt.markLink(l)
 }
 
 // takeLinks empties the list of a deleted address's links, and returns them. Removing them one by one would take
@@ -179,6 +202,7 @@ func (a *address) takeLinks() []*link {
 func (s *subscription) forgetLinks() {
 	s.links = nil
 	s.ready = nil
+	s.workers = 0
 	s.returning = 0
 }
 

@@ -463,7 +463,9 @@ func (m *loader) link(kind byte, k, v *varint.Reader) error {
 	var hasSession, isNamed, hasFilter, hasLastConsumer bool
 	readBools(v, &l.presettled, &l.ended, &l.failureCounted, &hasSession, &isNamed, &hasFilter, &l.shares,
 		&hasLastConsumer)
-	l.graceRule, l.returnRule = endRule(v.Byte()), endRule(v.Byte())
+	l.graceRule = endRule(v.Byte())
+	rule := v.Byte()
+	l.returnRule, l.handlers = endRule(rule&(1<<storedHandlersShift-1)), command.Handlers(rule>>storedHandlersShift)
 	if conn != 0 {
 		if l.conn = m.clients.conns[conn]; l.conn == nil {
 			return missing("the connection")

@@ -151,7 +151,7 @@ func (s *subscription) restorePurged(seq uint64, gen uint32) {
 }
 
 // positionTail loads the optional parts of a subscription's position. That of the groups has at least two numbers, and
-// the share of the retries has one.
+// the share of the retries has one. The turns come last, and only with both.
 func (m *loader) positionTail(s *subscription, v *varint.Reader) {
 	if v.Len() == 0 {
 		return
@@ -168,7 +168,17 @@ func (m *loader) positionTail(s *subscription, v *varint.Reader) {
 		}
 		number = v.Uint()
 	}
-	s.ensureRetries().share = decodeRetryShare(number)
+	if number != 0 {
+		s.ensureRetries().share = decodeRetryShare(number)
+	}
+	if v.Len() == 0 {
+		return
+	}
+	s.turns = &turns{last: uint32(v.Uint())}
+	readBools(v, &s.turns.roundNext, &s.turns.unfinished)
+	for _, next := range s.address.nextSeq {
+		s.turns.priorities = append(s.turns.priorities, sortedAhead{end: v.Uint() | next&^seqnum.CounterMask})
+	}
 }
 
 // groupRecord loads the owner of a message group.

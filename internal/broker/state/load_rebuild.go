@@ -66,6 +66,7 @@ func (m *loader) complete() {
 // rebuildSubscription rebuilds a subscription's indexes, and queues its dispatch and any unfinished job.
 func (m *loader) rebuildSubscription(s *subscription) {
 	m.rebuildGroupIndex(s)
+	m.rebuildTurns(s)
 	if !m.cluster.has(command.IndexedSelectors) {
 		m.rebuildMatches(s)
 	}
@@ -146,6 +147,23 @@ func (m *loader) rebuildGroupIndex(s *subscription) {
 				m.backlog.indexMessage(s, seq, code)
 			}
 		}
+	}
+}
+
+// rebuildTurns sorts the messages that s had already looked ahead at.
+func (m *loader) rebuildTurns(s *subscription) {
+	if s.turns == nil {
+		return
+	}
+	for at := range s.turns.priorities {
+		for seq := s.nextToSort(at, 0); seq < s.turns.priorities[at].end; seq = s.nextToSort(at, seq+1) {
+			if m.backlog.waits(s, seq) {
+				m.backlog.addToTurns(s, seq, m.store.groupOf(s.address, seq))
+			}
+		}
+	}
+	if s.turns.unfinished {
+		m.backlog.resumeLookAhead(s)
 	}
 }
 

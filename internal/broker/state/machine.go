@@ -75,7 +75,8 @@ func (v *View) Next() Due {
 			v.subscriptions.disposals.Next(), v.history.nextCut(), v.links.bypasses.Next()),
 		Wall: min(v.cluster.wall.fromSteady(min(v.sessions.retain.Next(), v.senders.lost.Next(), v.branches.retained.Next(),
 			v.duplicates.due.Next(), v.history.byDue.Next())), v.store.nextExpiry(), v.crontab.nextWake()),
-		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || v.duplicates.overBudget() || v.history.mustShed(),
+		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || v.duplicates.overBudget() || v.history.mustShed() ||
+			len(v.backlog.lookingAhead) > 0,
 	}
 	switch {
 	case len(v.subscriptions.toDispatch) == 0:

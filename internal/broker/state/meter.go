@@ -56,5 +56,5 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	if mm.cluster.has(command.RetriesTakeTurns) {
 		n += mm.totals.dueRetries * dueRetryCost
 	}
-	return n + mm.duplicates.duplicateBytes()
+	return n + mm.totals.sortedAhead*sortedAheadCost + mm.duplicates.duplicateBytes()
 }

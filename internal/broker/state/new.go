@@ -127,7 +127,7 @@ func (m *Machine) addMessaging() {
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies,
 		addresses: m.addresses, subscriptions: m.subscriptions, links: m.links, store: m.store, deliveries: m.deliveries,
 		pager: m.pager, history: m.history,
-		maxGroups: maxGroups,
+		maxGroups: maxGroups, busyMessages: busyMessages,
 	}
 	m.duplicates = &duplicateTable{
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, policies: m.policies, clients: m.clients,

@@ -9,7 +9,7 @@ import (
 
 // The setting retry-for stands for values of the settings in command.RetrySettings. They count as part of its policy.
 // An address without retry-for, max-failures and redelivery-delay follows the default schedule: ten attempts at once,
-// and then those of retry-for=1h.
+// and then those of retry-for=1h. With only one of the last two, the default supplies the other half.
 
 // retryForBackoff is the back-off that retry-for supplies.
 var retryForBackoff = redelivery{delay: 1000, multiplier: 200, maxDelay: 60_000, jitter: 20}
@@ -23,25 +23,39 @@ func (pt *policyTable) completeRetries(r *rules, applying []*policy) {
 	for _, p := range applying {
 		values = append(values, p.values...)
 	}
-	switch {
-	case r.retryFor != 0:
+	if r.retryFor != 0 {
 		for _, o := range suppliedByRetryFor(applying) {
 			r.set(&o.PolicyValue)
 		}
-	case !namesRetries(values) && pt.cluster.has(command.DefaultBackOff):
-		r.setDefaultSchedule(values)
 	}
-	r.keepsOrder = (r.retryFor != 0 || r.hasDefaultSchedule()) && pt.cluster.has(command.RetriesKeepOrder)
+	r.completeSchedule(values, pt.cluster.level.number)
+	r.keepsOrder = (r.plansRetries && pt.cluster.has(command.RetriesKeepOrder)) ||
+		pt.cluster.has(command.SettingsKeepSafeRetries)
 	if r.holdsFailed { // otherwise a prefetched message would pass the failed one
 		r.serial, r.keepsOrder = true, true
 	}
 }
 
-// namesRetries reports whether values has a setting that replaces the default schedule.
-func namesRetries(values []command.PolicyValue) bool {
-	return slices.ContainsFunc(values, func(v command.PolicyValue) bool {
-		return v.Setting == command.RetryFor || v.Setting == command.MaxFailures || v.Setting == command.RedeliveryDelay
-	})
+// completeSchedule supplies what the retry settings among values leave out, as that feature level does.
+func (r *rules) completeSchedule(values []command.PolicyValue, level uint32) {
+	has := func(setting command.Setting) bool {
+		return slices.ContainsFunc(values, func(v command.PolicyValue) bool { return v.Setting == setting })
+	}
+	hasLimit, hasDelay := has(command.MaxFailures), has(command.RedeliveryDelay)
+	switch {
+	case has(command.RetryFor), !command.DefaultBackOff.In(level):
+		r.plansRetries = r.retryFor != 0
+	case !hasLimit && !hasDelay:
+		r.setDefaultSchedule(values)
+		r.plansRetries = true
+	case !command.SettingsKeepSafeRetries.In(level):
+	case !hasDelay:
+		limit := r.maxFailures
+		r.setDefaultSchedule(values)
+		r.maxFailures, r.plansRetries = limit, limit != 0
+	case !hasLimit && r.redelivery.delay != 0:
+		r.maxFailures, r.plansRetries = max(r.redelivery.attemptsIn(defaultRetryTime), redeliveryLimit), true
+	}
 }
 
 // setDefaultSchedule lets the retry settings among values shape the pauses. Later ones win.
@@ -56,8 +70,6 @@ func (r *rules) setDefaultSchedule(values []command.PolicyValue) {
 	r.maxFailures = r.redelivery.atOnce + r.redelivery.attemptsIn(defaultRetryTime)
 }
 
-func (r *rules) hasDefaultSchedule() bool { return r.redelivery.atOnce > 0 }
-
 // groupsWait reports whether the groups of a wait while one of their messages is in back-off.
 func (pt *policyTable) groupsWait(a *address) bool { return pt.serial(a) || pt.rulesOf(a).keepsOrder }
 
@@ -69,9 +81,13 @@ func (pt *policyTable) awaitsRetry(s *subscription) bool {
 // sharesTime reports whether s limits the time of its retries; see dispatcher_share.go.
 func (pt *policyTable) sharesTime(s *subscription) bool {
 	r := pt.rulesOf(s.address)
-	return (r.serial || r.retryFor != 0 || r.hasDefaultSchedule()) && !r.exclusive &&
+	return (r.pacesRetries() || pt.cluster.has(command.WorkersShareGroups)) && !r.exclusive &&
 		pt.cluster.has(command.RetriesShareTime)
 }
+
+// pacesRetries reports whether the retries of all consumers share time. Otherwise a policy names both the attempts and
+// the pauses, as other brokers do, and only a worker with several handlers lets new messages pass a due retry.
+func (r *rules) pacesRetries() bool { return r.serial || r.plansRetries || r.redelivery.atOnce > 0 }
 
 // holdsForBounced reports whether dispatcher.passesOver may be true for links of s.
 func (pt *policyTable) holdsForBounced(s *subscription) bool {
@@ -148,8 +164,9 @@ func ScheduleOf(level uint32, settings []command.PolicyValue) RetrySchedule {
 	for i := range settings {
 		r.set(&settings[i])
 	}
-	if !namesRetries(settings) && command.DefaultBackOff.In(level) {
-		r.setDefaultSchedule(settings)
+	r.completeSchedule(settings, level)
+	if r.maxFailures != 0 && r.maxFailures <= r.redelivery.atOnce+1 {
+		return RetrySchedule{Attempts: r.maxFailures} // it ends before its first pause
 	}
 	schedule := RetrySchedule{Attempts: r.maxFailures, AtOnce: r.redelivery.atOnce}
 	delay := min(r.redelivery.delay, r.redelivery.limit())

@@ -45,7 +45,7 @@ func TestPoliciesCombineBySpecificity(t *testing.T) {
 	b.policy("#", number(command.MaxMessages, 100), number(command.MaxFailures, 3))
 	b.policy("orders.eu", number(command.MaxMessages, 1))
 	for name, want := range map[string][3]uint64{
-		"other": {100, 3, 0}, "orders": {10, 3, 5}, "orders.us": {10, 3, 5}, "orders.eu": {1, 3, 5},
+		"other": {100, 3, 1000}, "orders": {10, 3, 5}, "orders.us": {10, 3, 5}, "orders.eu": {1, 3, 5},
 		"DLQ.orders.eu": {0, 75, 1000},
 	} {
 		r := b.m.policies.rulesFor(name)

@@ -68,7 +68,7 @@ func scenarioRecording(t testing.TB) *recording {
 func limitsOf(m *Machine) []*int {
 	return []*int{
 		&m.entry.maxSteps, &m.entry.minSteps, &m.backlog.maxGroups, &m.senders.maxLost, &m.sessions.maxPerUser,
-		&m.duplicates.maxWindows,
+		&m.duplicates.maxWindows, &m.backlog.busyMessages,
 	}
 }
 

@@ -59,18 +59,20 @@ func TestMessageIsRetriedForAnHourByDefaultWhileItsGroupWaits(t *testing.T) {
 	})
 }
 
-func TestOnlyTheDefaultAndRetryForMakeAStickyGroupWait(t *testing.T) {
+func TestStickyGroupWaitsUnderEveryRetrySetting(t *testing.T) {
 	for name, tt := range map[string]struct {
 		level  uint32
 		policy []command.PolicyValue
 		waits  bool
 	}{
-		"no policy":       {command.Level, nil, true},
-		"other settings":  {command.Level, []command.PolicyValue{number(command.MaxMessages, 99)}, true},
-		"retry-for":       {command.Level, []command.PolicyValue{retryForHour}, true},
-		"max-failures":    {command.Level, []command.PolicyValue{tenFailures}, false},
-		"a delay":         {command.Level, []command.PolicyValue{retryInHour}, false},
-		"retry-for, once": {command.Level10, []command.PolicyValue{retryForHour}, false},
+		"no policy":          {command.Level, nil, true},
+		"other settings":     {command.Level, []command.PolicyValue{number(command.MaxMessages, 99)}, true},
+		"retry-for":          {command.Level, []command.PolicyValue{retryForHour}, true},
+		"max-failures":       {command.Level, []command.PolicyValue{tenFailures}, true},
+		"a delay":            {command.Level, []command.PolicyValue{retryInHour}, true},
+		"max-failures, once": {command.Level11, []command.PolicyValue{tenFailures}, false},
+		"a delay, once":      {command.Level11, []command.PolicyValue{retryInHour}, false},
+		"retry-for, once":    {command.Level10, []command.PolicyValue{retryForHour}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newBrokerAt(t, tt.level).connect(1, "p")

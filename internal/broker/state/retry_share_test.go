@@ -57,8 +57,10 @@ func TestFirstAttemptsPassDueRetriesOnlyUnderTheSettingsThatPromiseIt(t *testing
 	}{
 		"retry-for":     {command.Level, []command.PolicyValue{retryForHour}, shared},
 		"serial groups": {command.Level, []command.PolicyValue{delay, serialGroups}, shared},
-		"a delay alone": {command.Level, []command.PolicyValue{delay}, inOrder},
-		"exclusive":     {command.Level, []command.PolicyValue{delay, exclusively, serialGroups}, inOrder},
+		"a delay alone": {command.Level, []command.PolicyValue{delay}, shared},
+		"both settings": {command.Level, []command.PolicyValue{tenFailures, delay}, inOrder},
+		"a delay, once": {command.Level11, []command.PolicyValue{delay}, inOrder},
+		"exclusive":     {command.Level11, []command.PolicyValue{delay, exclusively, serialGroups}, inOrder},
 		"level 9":       {command.Level9, []command.PolicyValue{retryForHour}, inOrder},
 	} {
 		withAndWithoutSelector(t, name, func(t *testing.T, open *command.LinkOpen) {
@@ -68,6 +70,24 @@ func TestFirstAttemptsPassDueRetriesOnlyUnderTheSettingsThatPromiseIt(t *testing
 			p.post("q", "/r1", "/r2", "/a", "/b", "/c", "/d")
 			p.failAll(2)
 			p.wantNext(tt.want...)
+		})
+	}
+}
+
+func TestRetriesOfSeveralHandlersTakeTurnsUnderEverySchedule(t *testing.T) {
+	for name, policy := range map[string][]command.PolicyValue{
+		"no pause yet":  nil,
+		"both settings": {tenFailures, number(command.RedeliveryDelay, 1000)},
+	} {
+		withAndWithoutSelector(t, name, func(t *testing.T, open *command.LinkOpen) {
+			p := newBroker(t).connect(1, "p")
+			p.policy("q", policy...)
+			p.attach(open, 0)
+			p.declare(1, command.SeveralHandlers, 2)
+			p.post("q", "/r1", "/r2", "/a", "/b", "/c", "/d")
+			p.do(1, &command.Settle{Conn: p.id, Link: 1, Disposition: failedAttempt, Refs: p.refs()})
+			p.tick(2000)
+			p.wantNext("r1", "a", "b", "c", "r2", "d")
 		})
 	}
 }

@@ -116,7 +116,6 @@ func TestWhateverRemovesTheWaitingMessageFreesItsGroup(t *testing.T) {
 		"dead letter": func(p *peer) { p.endBackoff(true) },
 		"expiry":      func(p *peer) { p.policy("#", number(command.MaxTTL, 1000)); p.tick(2000) },
 		"eviction":    func(p *peer) { p.policy("#", ring...) },
-		"sticky":      func(p *peer) { p.policy("q", retryInHour) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			forEachReader(t, func(p *peer) {

@@ -89,6 +89,8 @@ type subscription struct {
 	ready         []*link    // those of links that have credit and are not parked
 	filtered      []*link    // those of links that have a selector and are not parked
 	groups        *groups    // nil until the first grouped message
+	turns         *turns     // nil unless workers read a backlog with groups
+	workers       int        // how many of links belong to workers
 	loads         *loadIndex // nil until dispatcher.balances has been true
 	lastLink      uint64     // ID of the link that got the last message, for round-robin
 	inFlight      uint64     // number of messages that links hold
@@ -252,7 +254,20 @@ func (sb *subscriptionTable) dropGroups(s *subscription) {
 		sb.writer.deleteUnder(keys.Group, s.id)
 	}
 	sb.totals.indexBytes -= passedCost * uint64(len(s.groups.passed))
+	sb.dropTurns(s)
 	s.groups = nil
+}
+
+// dropTurns forgets how far s has looked ahead, and frees the memory for that.
+func (sb *subscriptionTable) dropTurns(s *subscription) {
+	if s.turns == nil {
+		return
+	}
+	for i := range s.turns.priorities {
+		sb.totals.sortedAhead -= uint64(s.turns.priorities[i].messages.Len())
+	}
+	s.turns = nil
+	sb.markPosition(s)
 }
 
 // maxPinned limits the subscriptions that one connection pins, because they all end in one entry.

@@ -25,6 +25,7 @@ type totals struct {
 	indexBytes  uint64   // memory cost of the indexes of messages for selectors, and of groups.passed
 	filterBytes uint64   // memory cost of the selectors of links and subscriptions
 	groupsKnown int      // number of message groups with an owner, in all subscriptions
+	sortedAhead uint64   // number of messages in the turns of all subscriptions
 	dueRetries  uint64   // number of due retries, in all subscriptions
 	copied      uint64   // bytes that copies and forwards have ever written to the store
 	overdraft   uint64   // bytes that subscriptions have copied since forwards began to wait
@@ -65,6 +66,8 @@ const (
 	shareCost      = 64
 	alarmCost      = 128 // of a share
 	pagedValueCost = 16
+
+	sortedAheadCost = 32 // of a message in a subscription's turns
 
 	historyCost      = 2048
 	historyChunkCost = 256 // in place of summaryCost, because records have no timers or deliveries

@@ -267,8 +267,7 @@ func (v problemFinder) isLoop(s *subscription, x *loop) bool {
 	if x.excused {
 		attempts = x.failures + 1
 	}
-	r := v.policies.rulesOf(s.address)
-	isPlanned := x.timed || ((r.retryFor != 0 || r.hasDefaultSchedule()) && x.fails())
+	isPlanned := x.timed || (v.policies.rulesOf(s.address).plansRetries && x.fails())
 	return attempts >= loopingAttempts && !isPlanned
 }
 

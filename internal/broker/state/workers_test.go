@@ -304,7 +304,8 @@ func TestSeededWorkersFindMutants(t *testing.T) {
 	eachMutant(t, mutant.Workers(), func(m mutant.Mutant) {
 		var faults []string
 		for seed := uint64(0); faults == nil && seed < 200; seed++ {
-			faults = slices.Concat(playOutage(t, seed), playStuckWorker(t, seed), playFailingBank(t, seed))
+			faults = slices.Concat(playOutage(t, seed), playStuckWorker(t, seed), playFailingBank(t, seed),
+				playCustomers(t, seed))
 		}
 		if faults == nil {
 			t.Errorf("%s was not found", m)

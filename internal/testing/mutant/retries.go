@@ -20,8 +20,7 @@ var (
 		in("broker/state backlog.mayBeHeldUp").never(`bl.isOrdered(s, mi)`))
 	// AnySettingEndsDefault drops the default schedule for a setting that only shapes its pauses.
 	AnySettingEndsDefault = define("any-setting-ends-default", "C33", bySends,
-		in("broker/state namesRetries").or(`v.Setting == command.RedeliveryDelay`,
-			`slices.Contains(command.RetrySettings, v.Setting)`))
+		in("broker/state rules.completeSchedule").or(`has(command.RetryFor)`, `has(command.RedeliveryMultiplier)`))
 	// RetriesInQueueOrder always prefers the oldest message among the due retries.
 	RetriesInQueueOrder = define("retries-in-queue-order", "C30", byWorkers,
 		in("broker/state dispatcher.hasRivals").never(`dp.cluster.has(command.RetriesTakeTurns)`))

@@ -72,9 +72,11 @@ type conn struct {
 	// failover, and gets heartbeats while it waits for a reply.
 	resumable     bool
 	wantsTagFlags bool
-	quirks        quirks
-	names         map[linkKey]*engine.Link
-	detaches      []delayedDetach // oldest first
+	// handlers is its value of amqp.PropHandlers, or nil.
+	handlers any
+	quirks   quirks
+	names    map[linkKey]*engine.Link
+	detaches []delayedDetach // oldest first
 	// deliveries is scratch space for one disposition.
 	deliveries []*gateway.Delivery
 	// pieces and tag are scratch space for one transfer.

@@ -77,6 +77,9 @@ func (c *conn) tagFlags(e *gateway.Envelope) (flags amqp.TagFlags) {
 	if e.Unordered && c.gw.HasRetryTimes() {
 		flags |= amqp.TagUnordered
 	}
+	if e.MayWait {
+		flags |= amqp.TagMayWait
+	}
 	return flags
 }
 

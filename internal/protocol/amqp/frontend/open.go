@@ -42,6 +42,7 @@ func (c *conn) onOpen(o *amqp.Open) {
 	hello.LongTxs, _ = long.(bool)
 	flags, _ := o.Properties.Lookup(string(amqp.PropTagFlags))
 	c.wantsTagFlags, _ = flags.(bool)
+	c.handlers, _ = o.Properties.Lookup(string(amqp.PropHandlers))
 	nonce, _ := o.Properties.Lookup(string(amqp.PropNonce))
 	bridge, _ := o.Properties.Lookup(string(amqp.PropBridge))
 	if raw, ok := bridge.([]byte); ok && len(raw) == len(message.UUID{}) {

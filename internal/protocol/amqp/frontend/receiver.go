@@ -64,6 +64,9 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 			k.worksAhead = true
 			o.MayBeAhead = k.mayBeAhead
 		}
+		if o.Handlers, err = c.handlersOf(a); err != nil {
+			return err
+		}
 		o.Resume = a.Unsettled != nil
 		o.EarlyCredit = o.SettlesAtCommit && !o.Resume && o.Bridge == nil // such a client may attach for each transaction
 		if o.Unsettled, err = base.s.unsettledOf(a); err != nil {
@@ -71,6 +74,19 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 		}
 	}
 	return k.added(base.s.gw.AddConsumer(o, k))
+}
+
+// handlersOf returns the receiver's amqp.PropHandlers, or else that of its connection, or 0.
+func (c *conn) handlersOf(a *amqp.Attach) (uint64, *amqp.Error) {
+	value, _ := a.Properties.Lookup(string(amqp.PropHandlers))
+	if value == nil {
+		value = c.handlers
+	}
+	n, ok := unsigned(value)
+	if value != nil && !ok {
+		return 0, refuse(amqp.ErrCondInvalidField, "the property oncemq:handlers must be a whole number, 0 or more")
+	}
+	return n, nil
 }
 
 // mayBeAhead is gateway.ConsumerOptions.MayBeAhead. A lost connection raises the delivery-count, so a message is

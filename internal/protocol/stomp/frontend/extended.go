@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"cmp"
 	"encoding/hex"
 	"math"
 	"strconv"
@@ -43,6 +44,16 @@ func extendHello(h *gateway.Hello, f *stomp.Frame) *gateway.Refusal {
 		h.Failover = gateway.ResolvesTransactions
 	}
 	return nil
+}
+
+// handlersOf reads the header oncemq-handlers of a SUBSCRIBE, with which a worker shares its groups.
+func handlersOf(f *stomp.Frame) (uint64, *gateway.Refusal) {
+	text := f.Get("oncemq-handlers")
+	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 64)
+	if err != nil {
+		return 0, refusal(command.CondInvalid, "oncemq-handlers is %.40q, not a whole number", text)
+	}
+	return n, nil
 }
 
 // describeLink returns the headers for the RECEIPT of a SUBSCRIBE.
@@ -89,6 +100,9 @@ func (k *subscription) sectionsFrame(e *gateway.Envelope, stored []byte) (*stomp
 		f.Add("oncemq-serial", strconv.FormatUint(uint64(attempt), 10))
 		if e.Unordered {
 			f.Add("oncemq-unordered", "true")
+		}
+		if e.MayWait {
+			f.Add("oncemq-may-wait", "true")
 		}
 	}
 	if e.Expires != 0 {

@@ -120,6 +120,9 @@ func (t *subscriptions) consumerOptions(
 	if o.Disposal, no = disposalOf(f); no != nil {
 		return o, no
 	}
+	if o.Handlers, no = handlersOf(f); no != nil {
+		return o, no
+	}
 	t.c.logIgnoredArguments(f)
 	k.shared = o.Subscription.Shared
 	for _, header := range [...]string{"activemq.exclusive", "x-single-active-consumer"} {
