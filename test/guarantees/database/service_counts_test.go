@@ -33,8 +33,19 @@ func TestGoServiceSharesItsRoundTrips(t *testing.T) {
 	b, db := newBroker(t), newDatabase(t, "pgx")
 	m, dsn := startMeter(t, db.DSN)
 	s := newGoService(t, b.URLs(), dsn, oncesql.ServiceOptions{NoRelay: true})
+	listener := must(pgx.Connect(b.ctx, db.DSN))
+	defer func() { check(listener.Close(b.ctx)) }()
+	must(listener.Exec(b.ctx, "LISTEN oncemq_outbox"))
 	cost := func(calls int, fn func(context.Context, pgx.Tx) error) float64 {
-		return leastCost(m.roundTrips.Load, calls, func() { check(s.Transaction(b.ctx, fn)) })
+		least := math.Inf(1)
+		for range calls {
+			least = min(least, leastCost(m.roundTrips.Load, 1, func() { check(s.Transaction(b.ctx, fn)) }))
+			// On a slow machine, each commit's notification would otherwise count for the next call.
+			limited, cancel := context.WithTimeout(b.ctx, time.Second)
+			_, _ = listener.WaitForNotification(limited) // the service gives it up if it takes longer
+			cancel()
+		}
+		return least
 	}
 	for group, most := range map[string]float64{"": 2, "g": 3} {
 		wantBetween(t, "a row and a send", cost(50, func(ctx context.Context, tx pgx.Tx) error {
