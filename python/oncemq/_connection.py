@@ -73,6 +73,8 @@ class Source:
     browse: bool = False
     shared: bool = False
     """Whether several workers share the messages."""
+    handlers: int = field(default=0, compare=False)
+    """The number of those workers, or 0 for a plain receiver. The broker lets workers share the groups."""
     works_ahead: bool = field(default=False, compare=False)
     """Whether the receiver wants to handle messages before earlier ones are committed."""
     transient: str = ""
@@ -102,6 +104,7 @@ class Received:
     arrived: float
     """By time.monotonic."""
     tag: bytes
+    is_shared: bool
     waits_in_broker: bool = False
     """Whether it has gone back with a delay."""
     expires_in: float = math.inf
@@ -192,7 +195,9 @@ class Connection(Channel):
         mode = "copy" if source.browse else "move" * source.queue_only
         terminus = terms.source(source.address, source.selector, bool(source.subscription), mode, capabilities)
         name = f"{subscription}|{uuid.uuid4()}"
-        properties = {"oncemq:settles-at-commit": True, _WORKS_AHEAD: source.works_ahead}
+        properties: dict[str, object] = {"oncemq:settles-at-commit": True, _WORKS_AHEAD: source.works_ahead}
+        if source.handlers:
+            properties["oncemq:handlers"] = source.handlers
         link = self._engine.attach_receiver(name, terminus, properties)
         self._engine.ask_for(link, request)
         await self._await_attach(deadline, link)
@@ -287,7 +292,7 @@ class Connection(Channel):
         now = time.monotonic()
         arrivals = []
         for delivery in link.take(limit):
-            received = Received(delivery.tag[:_KEY], settle_timeout, now, delivery.tag)
+            received = Received(delivery.tag[:_KEY], settle_timeout, now, delivery.tag, source.shared)
             self._held[received] = delivery.id
             arrivals.append((received, delivery.sections))
         return arrivals

@@ -113,11 +113,11 @@ class WorkerGroup:
         """Makes each worker end after its current message."""
         self._client = client
         queue_only = not source.subscription and (durable or size > 1)
-        self._source = replace(source, shared=size > 1, queue_only=queue_only)
+        self._source = replace(source, shared=size > 1, handlers=size, queue_only=queue_only)
         awaited = not client.pool.waiter.threads
         self._bind = client.pool.settings.tracing.processing(source.address, source.subscription, bind, awaited)
         self._prefetch = prefetch
-        self.running = Running(self._source, size)
+        self.running = Running(self._source)
         self._on_subscribed = on_subscribed
         self._workers_to_come = itertools.count(size - 1, -1)  # next is a single step for threads
 

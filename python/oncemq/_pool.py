@@ -95,6 +95,12 @@ class Pool:
                     closing.append(runner.driver)
         return closing
 
+    def cut(self) -> None:
+        """End all connections from any thread, so that their messages go back. The sessions connect again later."""
+        for runner in self.runners.copy():
+            if connection := runner.session.connection:
+                connection.wire.cut()
+
     def _wake_free_sessions(self) -> None:
         for runner in self.runners.copy():
             if runner.session.node and runner not in self.claims:

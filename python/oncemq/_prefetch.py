@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from ._connection import Connection, Received, Source
 from ._driver import sleep
-from ._errors import Error
+from ._errors import Error, Failure
 from ._message import Message
 from ._pool import BorrowedSession, Job, nothing
 from ._running import Call, Running
@@ -132,6 +132,11 @@ class PrefetchingWorker(Worker):
     async def _release_behind(self, call: Call, job: Job) -> None:
         if call is self._call:
             await self._release(job)
+
+    async def _give_back(self, tx: TransactionCore, failure: Failure | None) -> None:
+        if not self._stopping():  # a wait would then end the connection, and the failure would not count
+            await self._borrowed.run(self._release)
+        await super()._give_back(tx, failure)
 
     async def _sleep(self, seconds: float) -> None:
         await self._borrowed.run(self._release)

@@ -5,6 +5,8 @@ import time
 from collections.abc import Callable
 
 from ._connection import Received, Source
+from ._errors import Error, RetryLater
+from ._retry import Retries
 from ._session import Session
 from ._transaction_state import TransactionState
 
@@ -25,6 +27,12 @@ class Call:
         self.subject = subject
         self.time_up = subject.arrived + subject.settle_timeout
         """By time.monotonic. It is that of the settle-timeout, unless a service replaces it."""
+        self.has_own_limit = False
+        """Whether it is a service's, whose work can commit even after the loss of its message."""
+        self.overrun: Callable[[], Exception | None] = lambda: None
+        """A service's function that returns an error once the handler must give up its message."""
+        self.taken_for: Exception | None = None
+        """That error, once the message has been taken away."""
         self.reported = False
         self.ask_ahead = ask_ahead
         """For a handler that has only an inbox's commit left."""
@@ -33,17 +41,25 @@ class Call:
         """Return whether it has outlasted its time. One that has only met a failover may be healthy."""
         return time.monotonic() > self.time_up + _HANGS_AFTER
 
+    def is_to_blame(self) -> bool:
+        """Return whether each redelivery counts a failure. None does if the handler has waited for its database."""
+        return self.hangs() and not isinstance(self.taken_for, RetryLater)
+
 
 class Running:
-    """The calls of size workers. Each change is a single step, so their threads need no lock."""
+    """The calls of a source's workers. Each change is a single step, so their threads need no lock."""
 
-    def __init__(self, source: Source, size: int) -> None:
-        self.holds = False
-        """Whether a redelivery waits in a worker for the earlier call, whose work an inbox will still commit."""
+    def __init__(self, source: Source) -> None:
+        self.on_error: Callable[[Exception], object] = bool
+        """Gets the errors of handlers that have not returned, once they are logged."""
         self.calls: dict[bytes, Call] = {}
         """By the key of their message."""
+        self.retries = Retries()
         self._source = source
-        self._size = size
+
+    def all_hang(self) -> bool:
+        """Return whether no worker is left to handle a message."""
+        return sum(each.reported for each in self.calls.copy().values()) == self._source.handlers
 
     def watch(self, call: Call, session: Session) -> None:
         """Look after a call from its session's routine, because a handler that hangs would never log a line."""
@@ -52,9 +68,14 @@ class Running:
             self._check_loss(call, session)
         if not call.reported and call.hangs():
             call.reported = True
-            if sum(each.reported for each in self.calls.copy().values()) == self._size:
-                text = "consuming %r: all handlers hang (%d), so no message is handled until one returns"
-                log.error(text, self._source.address, self._size)
+            if self.all_hang():
+                count = self._source.handlers
+                self.report(Error(f"all handlers hang ({count}), so no message is handled until one returns"))
+
+    def report(self, error: Exception) -> None:
+        """Log the error of a handler that has not returned."""
+        log.error("consuming %r: %s", self._source.address, error)
+        self.on_error(error)
 
     def _check_loss(self, call: Call, session: Session) -> None:
         connection = session.connection
@@ -63,7 +84,7 @@ class Running:
             return
         call.state.lost = connection.has_lost(call.subject)
         if call.state.lost and (why := connection.why_detached(self._source)):
-            if not self.holds:
+            if not call.has_own_limit:
                 call.time_up = min(call.time_up, time.monotonic())  # the policy may be newer than the receiver
             text = "consuming %r: the node has taken back the message of a running handler: %s"
             log.warning(text, self._source.address, why)

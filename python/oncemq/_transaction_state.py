@@ -201,7 +201,16 @@ class TransactionState:
             lambda: self._stopping() and time.monotonic() > began + _GRACE,
         )
         result = await self._resolve(job, deadline) if self.ended() else await self._commit(job, deadline, then)
-        await self._end(job.session, result, Failure.of(result) if isinstance(result, Error) else None)
+        await self._end(job.session, result, self.failure_for(result) if isinstance(result, Error) else None)
+
+    def failure_for(self, error: Exception) -> Failure | None:
+        """Return Failure.of(error). For a running worker, an error that counts for no message asks for a pause."""
+        failure = Failure.of(error)
+        if not self.subject or self._stopping() or failure and not failure.only_requests:
+            return failure
+        if failure and any(each.reply_to == failure.refused for each in self._received.copy()):
+            return failure
+        return Failure(str(error), delay=0)
 
     async def _commit(self, job: Job, deadline: Deadline, then: FollowUp | None) -> Outcome | Error:
         session = job.session
@@ -285,7 +294,7 @@ class TransactionState:
     def _give_back(self, connection: Connection, failure: Failure | None) -> None:
         if failure and failure.delay is not None:
             for each in self._received:
-                if delay := broker_delay(each.tag, failure.delay):
+                if delay := broker_delay(each, failure.delay):
                     each.waits_in_broker = connection.holds([each])
                     connection.give_back([each], failure._replace(delay=delay))
             failure = failure._replace(delay=0)

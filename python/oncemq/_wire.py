@@ -1,5 +1,6 @@
 """A socket that carries AMQP frames and adds heartbeats."""
 
+import contextlib
 import math
 import socket
 import ssl
@@ -16,7 +17,7 @@ _NOT_READY = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 
 class Wire:
-    """The bytes of one connection. A second thread may call write without frames."""
+    """The bytes of one connection. A second thread may call cut, and write without frames."""
 
     def __init__(self, connected: socket.socket) -> None:
         self.heartbeat_interval = math.inf
@@ -86,6 +87,11 @@ class Wire:
         if self._failure:
             raise ConnectionLost(self._failure)
         return b""
+
+    def cut(self) -> None:
+        """End the connection as if it was lost. The next read reports that."""
+        with self._lock, contextlib.suppress(OSError):
+            socket.socket.shutdown(self._socket, socket.SHUT_RDWR)  # a TLS socket's own method would turn TLS off
 
     def close(self) -> None:
         """Close the socket, and discard what has not been written."""

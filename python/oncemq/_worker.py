@@ -4,7 +4,7 @@ import contextlib
 import logging
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any, NamedTuple
+from typing import Any
 
 from ._connection import Received, Source
 from ._deadline import Deadline, back_off
@@ -22,13 +22,12 @@ from ._errors import (
     Reject,
     Unavailable,
     is_blameless,
-    named_delay,
     refused_address,
 )
 from ._handler import Fatal, check_result
 from ._message import Message
 from ._pool import BorrowedSession, Job, log
-from ._retry import LONGEST_PAUSE, REMEMBERED, may_be_passed, serial_attempt
+from ._retry import LONGEST_PAUSE, may_wait
 from ._running import RECHECK, STILL_HANDLED, Call, Running
 from ._session import Outcome, Session
 from ._stalled import TEMPORARY_ID, StalledCallers
@@ -40,30 +39,19 @@ Bind = Callable[[TransactionCore, Message], Callable[[], Any]]
 Stopping = Callable[[], bool]
 
 _BYPASS_PAUSE = 0.1  # an exclusive queue sends the same request again
-_LONGEST_HOLD = 30  # seconds, well below the time for which a broker keeps an idle transaction
 _LONGEST_AHEAD = 0.25  # seconds for which a message may wait behind a database's commit
-_FEW_GROUPS = 20  # serial groups in a row that may begin to wait before the worker concludes that every message fails
-_GROUP_PAUSE = 0.1  # after each further one; if it grew, a batch of failing groups would hold up the others for minutes
 _BARE_TOPIC = (
     "{!r} is a topic, not a queue, so a restart would miss messages: name a subscription, as in topic://TOPIC::NAME. "
     "Outside a service, subscription= does that too, and a single worker can accept the loss with durable=False"
 )
 
 
-class _Retry(NamedTuple):
-    attempts: int = 0
-    due: float = 0  # by time.monotonic
-
-
-_FIRST_TRY = _Retry()
-
-
 class Worker:
     """Handles one message after the other.
 
-    A message whose error was not its fault returns to the head of its queue at once. If the worker gets it again too
-    soon, it holds it until it is due. If workers paused without it, each in turn would take that message and pause,
-    and none would reach the others. After RetryAfter or in a serial group, the message waits in the broker instead.
+    A message whose error counts no failure waits in the broker. If it must keep its place, it returns to the head of
+    its queue at once instead, and the worker that gets it too soon holds it. If workers paused without it, each in turn
+    would take that message and pause, and none would reach the others.
     """
 
     def __init__(
@@ -82,11 +70,10 @@ class Worker:
         self._interrupted = False
         self._told_to_stop = stopping
         self._passing = {FULL}  # the refusals to wait out
-        self._retries: dict[bytes, _Retry] = {}
+        self._retries = running.retries
         self._callers = StalledCallers()
         self._last_bypassed = ""
-        self._setbacks = 0  # refusals, and different messages to retry, in a row
-        self._waiting_groups = 0  # the same for messages of serial groups
+        self._refusals = 0  # in a row
         self._running = running
         self._call: Call | None = None  # set while its handler runs
         self._has_asked = False  # for the next message, while the last handler ran
@@ -120,9 +107,10 @@ class Worker:
             if error.condition not in self._passing:
                 raise
             self._report(error)
-            self._setbacks += 1
-            await self._pause(back_off(self._setbacks, LONGEST_PAUSE))
+            self._refusals += 1
+            await self._pause(back_off(self._refusals, LONGEST_PAUSE))
             return False
+        self._refusals = 0
         return True
 
     def _stopping(self) -> bool:
@@ -141,30 +129,7 @@ class Worker:
             return
         if state.subject.reply_to and await self._leave_if_stalled(tx, state.subject, state.subject.reply_to):
             return
-        key = state.subject.key
-        earlier = self._running.calls.get(key)
-        if earlier and self._running.holds and not earlier.hangs():
-            has_ended = Deadline(None, lambda: self._stopping() or key not in self._running.calls)
-            await self._borrowed.waiter.sleep(min(_LONGEST_HOLD, state.subject.settle_timeout / 4), has_ended)
-            if self._stopping() or key in self._running.calls:
-                await tx.abort(None)
-                return
-            earlier = None
-        if earlier and earlier.hangs():
-            await tx.abort(Failure(STILL_HANDLED))
-            log.warning("consuming %r: %s", self._source.address, STILL_HANDLED)
-            return
-        if earlier and may_be_passed(state.subject.tag):
-            await tx.abort(Failure(STILL_HANDLED, delay=RECHECK))
-            return
-        wait = RECHECK if earlier else self._retries.get(key, _FIRST_TRY).due - time.monotonic()
-        if wait > 0 and serial_attempt(state.subject.tag):  # as after a refused commit, which can name no delay
-            self._retries.pop(key, None)
-            await tx.abort(Failure("", delay=wait))
-            return
-        if wait > 0:
-            await self._sleep(min(wait, state.subject.settle_timeout / 4))
-            await tx.abort(None)  # the broker checks whether it has expired meanwhile
+        if await self._leave_if_early(tx, state.subject):
             return
         try:
             error = await self._handle(tx, message)
@@ -175,14 +140,29 @@ class Worker:
         error = await self._await_own_outcome(state) or error
         if state.subject.reply_to and state.subject.is_served:
             self._callers.note(state.subject.reply_to, state.result is Outcome.COMMITTED, error)
-        attempts = self._retries.pop(key, _FIRST_TRY).attempts
         if error is not None:
             self._report(error)
-        if error is not None and is_blameless(error) and refused_address(error) != state.subject.reply_to:
-            await self._retry_later(state.subject, attempts + 1, named_delay(error))
-            return
-        self._setbacks = 0
-        self._waiting_groups = 0
+        if error is None or not is_blameless(error) or refused_address(error) == state.subject.reply_to:
+            self._retries.note_progress(state.subject)
+        elif brake := self._retries.plan(state.subject, error):
+            await self._pause(brake)
+
+    async def _leave_if_early(self, tx: TransactionCore, subject: Received) -> bool:
+        """Return a message that is not due, or whose earlier handler still runs. Return whether it did."""
+        earlier = self._running.calls.get(subject.key)
+        if earlier and earlier.is_to_blame():
+            await self._give_back(tx, Failure(STILL_HANDLED))
+            log.warning("consuming %r: %s", self._source.address, STILL_HANDLED)
+            return True
+        wait, reason = (RECHECK, STILL_HANDLED) if earlier else self._retries.remaining(subject)
+        if wait <= 0:
+            return False
+        if may_wait(subject):
+            await self._give_back(tx, Failure(reason, delay=wait))
+        else:
+            await self._sleep(min(wait, subject.settle_timeout / 4))
+            await tx.abort(None)  # the broker checks whether it has expired meanwhile
+        return True
 
     async def _leave_if_stalled(self, tx: TransactionCore, request: Received, reply_to: str) -> bool:
         """Reject or bypass a request whose reply address stays full. Return whether it did."""
@@ -198,7 +178,6 @@ class Worker:
             self._last_bypassed = reply_to
             await self._sleep(min(pause, request.settle_timeout / 4))
         await tx.abort(Failure(why, final=is_temporary, bypass=not is_temporary))
-        self._setbacks = 0
         return True
 
     async def _subscribe(self, job: Job, request: int = 1) -> None:
@@ -209,6 +188,18 @@ class Worker:
     def _watch(self, session: Session) -> None:
         if call := self._call:
             self._running.watch(call, session)
+            if not call.taken_for and (error := call.overrun()):
+                self._borrowed.post_from_routine(lambda job: self._take_away(job, call, error))
+
+    async def _take_away(self, job: Job, call: Call, error: Exception) -> None:
+        """Return the message of a running handler. Its consumer leaves too, because it may own a group or the queue."""
+        if call is not self._call:  # it has just returned
+            return
+        call.taken_for = error
+        call.time_up = time.monotonic()
+        await call.state.abort(job, Outcome.ROLLED_BACK, call.state.failure_for(error))
+        await job.session.close()
+        self._running.report(error)
 
     async def _receive(self, job: Job) -> tuple[TransactionState, Message | None]:
         await self._subscribe(job)
@@ -270,9 +261,7 @@ class Worker:
 
     async def _abort(self, tx: TransactionCore, error: Exception) -> Exception | None:
         """End the transaction of a handler that has failed. Return its error if the message is not to blame."""
-        if self._has_asked:  # first, so that the next message cannot overtake this one
-            await self._borrowed.run(self._cancel_request)
-        await tx.abort(Failure.of(error))
+        await self._give_back(tx, tx.state.failure_for(error))
         if is_blameless(error):
             return error
         if isinstance(error, Reject):
@@ -280,6 +269,12 @@ class Worker:
         else:
             log.error("the handler of %r failed", self._source.address, exc_info=error)
         return None
+
+    async def _give_back(self, tx: TransactionCore, failure: Failure | None) -> None:
+        """Return later messages first, so that they cannot overtake this one."""
+        if self._has_asked:
+            await self._borrowed.run(self._cancel_request)
+        await tx.abort(failure)
 
     async def _finish(self, tx: TransactionCore) -> None:
         """Commit the transaction of a handler that has returned."""
@@ -333,26 +328,6 @@ class Worker:
             await self._sleep(1)
             await self._borrowed.run(lambda job: state.commit(job, None))
         return result if isinstance(result, Error) else None
-
-    async def _retry_later(self, subject: Received, attempts: int, named: float) -> None:
-        """Plan the next attempt, unless the broker does. If every message fails, do not run through the whole queue."""
-        serial = serial_attempt(subject.tag)
-        attempts = serial or attempts
-        if not subject.waits_in_broker:
-            delay = named or back_off(attempts, LONGEST_PAUSE)
-            self._retries[subject.key] = _Retry(attempts, time.monotonic() + delay)
-        if len(self._retries) > REMEMBERED:
-            del self._retries[next(iter(self._retries))]
-        if attempts > 1 or named:
-            return
-        if serial:
-            self._waiting_groups += 1
-            if self._waiting_groups > _FEW_GROUPS:
-                await self._pause(_GROUP_PAUSE)
-        else:
-            self._setbacks += 1
-            if self._setbacks > 1:
-                await self._pause(back_off(self._setbacks, LONGEST_PAUSE))
 
     async def _pause(self, seconds: float) -> None:
         await self._borrowed.run(self._cancel_request)

@@ -20,7 +20,6 @@ from .._handler import check_handler
 from .._loop import Suspending
 from .._message import Message, json_message
 from .._pool import log
-from .._retry import attempt_of
 from .._sigterm import StopOnSigterm
 from .._waiting import Blocking, block, blocking
 from ._connections import Connections, close_connection
@@ -29,6 +28,7 @@ from ._ledger import consumer_keys
 from ._outbox import pairs
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
+from ._service_call import run_call
 from ._service_deliver import Delivered, deliver
 from ._service_guard import Guard, guarded, latest
 from ._service_pool import Pool, check_level, missing_limits
@@ -51,6 +51,8 @@ class Health:
     """Whether the broker answers, and all handlers have attached."""
     outbox: OutboxStatus | None
     """It is None unless database is true and the user may read the table."""
+    handlers_hang: bool = False
+    """Whether all handlers of some address have outlived their time limit. If that lasts, only a restart helps."""
 
 
 def _message_of(value: object, fields: dict[str, Any]) -> Message:
@@ -141,6 +143,7 @@ class _Core:
 
         value is the result of Message.read_json for the parameter's annotation, or the message if that is Message.
         concurrency is 4, or less in a small pool. Raises ValueError after start, and for an address's second handler.
+        At its time limit, a handler loses its transaction and then its message, but keeps its place until it returns.
         """
         address = self._full(address)
         if concurrency is not None and (not isinstance(concurrency, int) or concurrency < 1):
@@ -352,21 +355,12 @@ class _Core:
         borrow = partial(Connections(self._pool.connect, self._awaited).use, max(handler.timeout, SILENCE))
 
         async def handle(tx: Any, message: Message) -> None:
-            subject = tx._core.state.subject
-            call = group.running.calls[subject.key]
-            call.time_up = math.inf
-            number = attempt_of(subject.tag)
-
-            def start_clock() -> None:
-                call.time_up = time.monotonic() + handler.timeout
-
-            async def ask_ahead(_: object) -> None:
-                call.ask_ahead()
-
-            try:  # the work of a lost message is still of use, because its redelivery waits for the inbox's row
-                await handler.handle(borrow, message, number, self._is_grace_over, start_clock, ask_ahead)
+            call = group.running.calls[tx._core.state.subject.key]
+            try:
+                await run_call(handler, borrow, message, call, group.running, self._client.pool, self._is_grace_over)
             except Exception as error:
-                self._report(error, is_logged=True)
+                if not call.taken_for:
+                    self._report(error, is_logged=True)
                 raise
             finally:
                 self._wake_after(latest.get())
@@ -374,7 +368,7 @@ class _Core:
 
         bind = partial(aio._bind, handle) if self._awaited else partial(_client._bind, blocking(handle))
         group = WorkerGroup(self._client, Source(address), bind, count, 1, partial(self._attached.add, address))
-        group.running.holds = True
+        group.running.on_error = partial(self._report, is_logged=True)
         self._groups[address] = group
         if self._is_stopping():
             return
@@ -446,7 +440,8 @@ class _Core:
         database, broker = map(self._pool.spawn, [ask_database, ask_broker])
         done = await self._pool.wait([database, broker], 4.5)
         answers = {each: each.result() for each in done if not each.exception()}
-        return Health(is_writable, answers.get(broker, False), answers.get(database))
+        handlers_hang = any(group.running.all_hang() for group in self._groups.copy().values())
+        return Health(is_writable, answers.get(broker, False), answers.get(database), handlers_hang)
 
 
 class Service(_Core):

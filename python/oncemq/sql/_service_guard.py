@@ -12,7 +12,7 @@ from functools import partial
 from importlib import import_module
 from typing import Any
 
-from .._errors import Error
+from .._errors import Error, RetryLater
 from .._pool import log
 from .._waiting import block
 from ._classify import has_sqlstate, is_transient
@@ -29,6 +29,8 @@ from ._silence import SILENCE, Limit, watchdog
 _MYSQL_SESSION = "SELECT CONNECTION_ID() AS id, UUID_SHORT() >> 24 AS run"
 _LEVEL_REFUSED = "25001"
 _MOST_DEAD = 100  # connections that one transaction tries
+_GRACE = 0.5  # seconds after the limit in which a handler that heeds its signal can end by itself
+_BLOCKED_AFTER = 5  # seconds after the limit by which an event loop that runs has taken the message away
 
 latest: ContextVar["Guard | None"] = ContextVar("oncemq_service", default=None)
 
@@ -46,6 +48,8 @@ class Guard(Limit):
         self.signal = threading.Event()
         self.sends: list[bool | None] = []  # whether each send has stored its message; None until it is awaited
         self.has_sent = False
+        self.when_ignored: Callable[[], object] | None = None
+        """With asyncio, a new thread calls it if the work goes on long after the limit, as it may block the loop."""
         self._pool = pool
         self._seconds = seconds
         self._is_stopped = is_stopped
@@ -73,18 +77,38 @@ class Guard(Limit):
 
     def _note_statement(self, begins: bool) -> None:
         now = time.monotonic()
-        if now >= self._end >= self._waiting_since + self._seconds / 2 and not self.is_excused:
-            self.is_excused = True
-            self._cause = f"one statement waited for the database until the limit of {self._seconds:g} s"
+        self._judge(now)
         self._waiting_since = now if begins or not self.is_running else math.inf
         if begins and self.is_running and self.has_passed:
             self._waiting_since = math.inf
             raise TimeoutError(f"the transaction is rolled back, because {self._cause}")
 
+    def _judge(self, now: float) -> None:
+        if now >= self._end >= self._waiting_since + self._seconds / 2 and not self.is_excused:
+            self.is_excused = True
+            self._cause = f"one statement waited for the database until the limit of {self._seconds:g} s"
+
     def error(self) -> TimeoutError:
         """Return the error for a limit that has passed, and settle is_excused."""
-        self._note_statement(False)
+        self._judge(time.monotonic())
         return TimeoutError(f"the transaction is rolled back, because {self._cause}")
+
+    def verdict(self) -> Exception:
+        """Return that error for a handler's message. It counts a failure unless the handler is excused."""
+        error = self.error()
+        return RetryLater(str(error)) if self.is_excused else error
+
+    def overrun(self) -> Exception | None:
+        """Return the verdict once the transaction has ended, and the handler has had a moment to return."""
+        return self.verdict() if self.has_passed and time.monotonic() > self._end + _GRACE else None
+
+    def allow_commit(self) -> None:
+        """Replace the limit by one for a silent database, or raise if it has passed."""
+        with watchdog.lock:
+            if self.has_passed:
+                raise self.error()
+            self._seconds = max(self._seconds, SILENCE)
+            self.renew(self._seconds)
 
     def check(self) -> None:
         if not self.has_passed and self._is_stopped():
@@ -95,6 +119,9 @@ class Guard(Limit):
         if self.has_passed and self.is_running and self.database.dialect is Dialect.SQLITE:
             with contextlib.suppress(RuntimeError):  # the event loop is closed
                 self._soon(self._pool.spawn if self._loop else block, self._end_in_sqlite)
+        if self._loop and self.when_ignored and time.monotonic() > self._end + _BLOCKED_AFTER:
+            threading.Thread(target=self.when_ignored, name="oncemq-sql-overrun", daemon=True).start()
+            self.when_ignored = None
 
     def cut(self) -> None:
         self._soon(self._free_place)  # first, because what follows makes the program's code use the pool

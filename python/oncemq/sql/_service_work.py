@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from types import SimpleNamespace
 from typing import Any, NamedTuple, get_origin, get_type_hints
 
-from .._errors import Error, Reject, RetryLater
+from .._errors import Error, Reject
 from .._handler import NOT_ASYNC
 from .._message import Message
 from .._waiting import blocking
@@ -106,10 +106,10 @@ class Handler(NamedTuple):
         message: Message,
         number: int,
         is_stopped: Callable[[], bool] = bool,
-        before: Callable[[], object] = bool,
+        before: Callable[[Guard], object] = bool,
         after: Callable[[Database], Awaitable[None]] | None = None,
     ) -> None:
-        """Let the inbox do the work, under a guard that lasts from the function's start until the commit."""
+        """Let the inbox do the work, under a guard whose time limit runs from the function's start to its end."""
         value = message if (get_origin(self.kind) or self.kind) is Message else message.read_json(self.kind)
         database: Database
         guard: Guard | None = None
@@ -125,13 +125,14 @@ class Handler(NamedTuple):
         async def work(db: Any, _: Message) -> object:
             nonlocal guard
             guard = Guard(self.pool, database, await database.driver(), self.timeout, is_stopped)
-            before()
+            before(guard)
             await guarding.enter_async_context(guard.watching())
             guarding.callback(current.reset, current.set(Attempt(message, number, guard.signal)))
             async with guard.running():
                 result = self.function(db, value)
                 if self.pool.awaited:
                     result = await result if inspect.isawaitable(result) else NOT_ASYNC
+            guard.allow_commit()
             if after:
                 await after(database)
             return result  # the inbox refuses one that stands for undone work
@@ -142,8 +143,7 @@ class Handler(NamedTuple):
         except Exception as error:
             if not guard or not guard.has_passed or isinstance(error, Reject):
                 raise
-            too_slow = guard.error()
-            raise (RetryLater(str(too_slow)) if guard.is_excused else too_slow) from error
+            raise guard.verdict() from error
 
 
 def kind_of(function: Callable[..., object]) -> Any:

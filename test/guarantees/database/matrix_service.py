@@ -143,7 +143,7 @@ async def obey(do, steps, isolation=None):
             await done(getattr(service, do)())
         case "health":
             health = await done(service.health())
-            return {"database": health.database, "broker": health.broker}
+            return {"database": health.database, "broker": health.broker, "handlersHang": health.handlers_hang}
         case "transaction" | "own":
             manager = own_transaction() if do == "own" else service.transaction(isolation=isolation)
             async with contextlib.AsyncExitStack() as stack:
