@@ -9,6 +9,7 @@ import { Pool } from "./pool.js";
 import { checkAddress } from "./receiver.js";
 import { Replies, type ReplyQueue } from "./replies.js";
 import { encode, MAX_TTL } from "./sections.js";
+import { Retries } from "./retry.js";
 import { Running } from "./running.js";
 import { Sender } from "./sender.js";
 import type { Result } from "./session.js";
@@ -57,6 +58,8 @@ export async function connect(urls: string | readonly string[], options: Connect
 export class Client {
   readonly #pool: Pool;
   readonly #replies: Replies;
+  /** Those of each call of consume. */
+  readonly #handlers = new Set<Running>();
   /** By address, so that a full one holds up no other. */
   readonly #senders = new Map<string, Sender>();
   readonly #stopping = new Deadline();
@@ -154,7 +157,9 @@ export class Client {
         callFor(this, () => handler(tx, message as Message<Body>)));
       const source = { address, selector, subscription };
       const running = new Running(concurrency, this.#pool.settings.onError);
-      const task = { source, handler: handle, concurrency, durable, stopping, onSubscribed, subscribed: 0, running };
+      const shared = { subscribed: 0, running, retries: new Retries(concurrency) };
+      const task = { source, handler: handle, concurrency, durable, stopping, onSubscribed, ...shared };
+      this.#handlers.add(running);
       const workers = Array.from({ length: concurrency }, () => new Worker(this.#pool, task).run());
       try {
         await Promise.all(workers);
@@ -162,8 +167,14 @@ export class Client {
         stopping.pass("another worker has failed");
         stopping.release();
         await Promise.allSettled(workers);
+        this.#handlers.delete(running);
       }
     });
+  }
+
+  /** @internal Whether all handlers of some call of consume hang. */
+  get handlersHang(): boolean {
+    return [...this.#handlers].some(({ allHang }) => allHang);
   }
 
   /**

@@ -47,6 +47,9 @@ export class Receiver {
   settleTimeout = Infinity;
   readonly #id = String(++lastId);
   readonly #pool: Pool;
+  /** The headers of the deliveries that have gone back with a delay. */
+  readonly #postponed = new WeakSet<object>();
+  #closed?: Promise<void>;
   #asked = false;
   #draining = false;
   /** Whether it has given the latest message back by itself. */
@@ -54,11 +57,13 @@ export class Receiver {
   #arrived?: Delivery;
   #wake = () => {};
 
-  constructor(readonly connection: Connection, readonly source: Source, pool: Pool) {
+  /** handlers is the concurrency of its worker, or 0 for a plain receiver. The broker lets workers share the groups. */
+  constructor(readonly connection: Connection, readonly source: Source, pool: Pool, readonly handlers = 0) {
     const { address, selector = "", subscription, isTopic = Boolean(subscription) } = source;
     const kind = isTopic && { "subscription-type": "MULTICAST" };
     const shared = subscription && { "x-queue-name": subscription, durable: "true" };
-    const headers = { id: this.#id, ack: "client-individual", selector, ...kind, ...shared };
+    const worker = handlers > 0 && { "oncemq-handlers": String(handlers) };
+    const headers = { id: this.#id, ack: "client-individual", selector, ...kind, ...shared, ...worker };
     this.#pool = pool;
     this.ready = connection.subscribe(address, headers, (...frame) => this.#onMessage(...frame)).then((answer) => {
       this.isPrivate = answer.destination.startsWith("/topic/") && !subscription && !address.includes("::");
@@ -146,7 +151,8 @@ export class Receiver {
   giveBack(headers: Record<string, string>, error?: Error): void {
     if (this.connection.ended.passed) return;
     const { ack } = headers;
-    const delay = brokerDelay(headers, error);
+    const pauses = error && (this.handlers > 0 ? isBlameless(error) : error instanceof RetryLater);
+    const delay = pauses ? brokerDelay(headers, this.handlers, error) : 0;
     if (delay > 0) return this.postpone(headers, delay, describe(error));
     if (!error || isBlameless(error)) {
       const reason = error instanceof RetryLater ? asHeader(describe(error)) : "";
@@ -160,9 +166,16 @@ export class Receiver {
   }
 
   /** Returns a message, which then waits in the broker. It must have come with the header oncemq-serial. */
-  postpone({ ack }: Record<string, string>, ms: number, reason = ""): void {
-    const headers = { "oncemq-retry-after": String(Math.ceil(ms)), "oncemq-error": asHeader(reason) };
-    if (!this.connection.ended.passed) this.connection.stomp.nack(ack, this.#id, headers);
+  postpone(headers: Record<string, string>, ms: number, reason: string): void {
+    if (this.connection.ended.passed) return;
+    const delay = { "oncemq-retry-after": String(Math.ceil(ms)), "oncemq-error": asHeader(reason) };
+    this.connection.stomp.nack(headers.ack, this.#id, delay);
+    this.#postponed.add(headers);
+  }
+
+  /** Returns whether that delivery has gone back with a delay. */
+  hasPostponed(headers: Record<string, string>): boolean {
+    return this.#postponed.has(headers);
   }
 
   /** Returns a request to its queue, and asks for none with its reply address for a few seconds. */
@@ -171,7 +184,17 @@ export class Receiver {
   }
 
   /** Ends the subscription, and waits for up to ms until its messages are back. It never throws. */
-  async close(ms: number): Promise<void> {
+  close(ms: number): Promise<void> {
+    this.#closed ??= this.#close(ms);
+    return this.#closed;
+  }
+
+  /** Whether close has been called. */
+  get isClosed(): boolean {
+    return Boolean(this.#closed);
+  }
+
+  async #close(ms: number): Promise<void> {
     const { connection } = this;
     const answer = connection.request((receipt) => connection.stomp.unsubscribe(this.#id, { receipt }));
     await new Deadline(ms).during((limit) => limit.race(answer)).catch((error) => connection.abandon(error));

@@ -1,6 +1,6 @@
 // The running handlers of one call of consume. A message that hangs its handler must not take the others too.
-import { Deadline } from "./deadline.js";
-import { OncemQError } from "./errors.js";
+import { LONGEST } from "./deadline.js";
+import { isBlameless, OncemQError } from "./errors.js";
 import type { Delivery } from "./receiver.js";
 import type { Work } from "./transaction.js";
 
@@ -12,10 +12,11 @@ const HANGS_AFTER_MS = 2000;
 
 /** One call of a handler. */
 export interface Call {
-  tx: Work;
-  /** Whether it has outlasted the settle-timeout. One that has only met a failover may be healthy. */
+  /** Whether it has outlasted the settle-timeout, or a service's limit. One that has met a failover may be healthy. */
   hangs: boolean;
-  /** Notes that the node has taken its message back. */
+  /** Whether each redelivery counts a failure. None does if the handler has waited for its database. */
+  isToBlame: boolean;
+  /** Notes that the node or a service has taken its message away. */
   timeIsUp(): void;
   /** Notes that it has returned. */
   end(): void;
@@ -36,30 +37,39 @@ export class Running {
     return delivery.message.redelivered ? this.#calls.get(keyOf(delivery)) : undefined;
   }
 
-  /** Notes a call. The caller must end it. */
-  begin(delivery: Delivery, tx: Work): Call {
+  /** Whether no worker is left to handle a message. */
+  get allHang(): boolean {
+    return [...this.#calls.values()].filter(({ hangs }) => hangs).length === this.concurrency;
+  }
+
+  /** Notes a call, which the caller must end. onHang is called when it begins to hang. */
+  begin(delivery: Delivery, tx: Work, onHang: () => void): Call {
     const key = keyOf(delivery);
-    const { settleTimeout, source } = delivery.receiver;
-    const patience = new Deadline(settleTimeout + HANGS_AFTER_MS);
+    const { settleTimeout, source: { address } } = delivery.receiver;
+    let timer: NodeJS.Timeout | undefined;
+    const noteHanging = () => {
+      if (call.hangs || tx.commitsElsewhere) return;
+      call.hangs = true;
+      call.isToBlame = !isBlameless(tx.reported);
+      onHang();
+      const text = `${address}: all handlers hang (${this.concurrency}), so no message is handled until one returns`;
+      if (this.allHang) this.report(new OncemQError(text));
+    };
+    const hangIn = (ms: number) => {
+      clearTimeout(timer);
+      if (ms <= LONGEST) timer = setTimeout(noteHanging, ms);
+    };
     const call = {
-      tx,
       hangs: false,
-      timeIsUp: () => patience.passIn(HANGS_AFTER_MS),
+      isToBlame: false,
+      timeIsUp: () => hangIn(HANGS_AFTER_MS),
       end: () => {
-        patience.release();
+        clearTimeout(timer);
         this.#calls.delete(key);
       },
     };
-    patience.onPassed(() => this.#noteHanging(call, source.address));
+    hangIn(settleTimeout + HANGS_AFTER_MS);
     this.#calls.set(key, call);
     return call;
-  }
-
-  #noteHanging(call: Call, address: string): void {
-    call.hangs = true;
-    const count = [...this.#calls.values()].filter(({ hangs }) => hangs).length;
-    if (count < this.concurrency) return;
-    const text = `${address}: all handlers hang (${count}), so no message is handled until one returns`;
-    this.report(new OncemQError(text));
   }
 }

@@ -65,6 +65,8 @@ export class Attempt {
   rows?: Map<Buffer, string>;
   /** The call of the program's function, which may outlast the attempt. */
   running: Promise<unknown> = Promise.resolve();
+  /** The library's transaction. After an early end, it settles once that is rolled back or its connection closed. */
+  transaction: Promise<void> = Promise.resolve();
   /** Once it has passed, the library sends no commit, and gives the transaction up. */
   readonly ended: Deadline;
   /** The statements and the sends that are running. */
@@ -184,7 +186,8 @@ export class Attempt {
   /** Runs the transaction. It throws as soon as the attempt ends, even if body goes on. */
   async run(transact: Transact, body: Body): Promise<void> {
     try {
-      await this.ended.race(transact(this, body));
+      this.transaction = transact(this, body);
+      await this.ended.race(this.transaction);
     } catch (cause) {
       const state = sqlState(cause);
       if (state === ABORTED) throw new OncemQError(WENT_ON, { cause });

@@ -9,8 +9,11 @@ import { WorkIds } from "./outbox-ids.js";
 import { decode, encode } from "./sections.js";
 import { Attempt, type OpenTransaction, type Rules, type Transact } from "./service-attempt.js";
 import { isOwnTimeout, isTransient } from "./sql-errors.js";
-import { SILENCE_MS } from "./sql-pool.js";
+import { limited, SILENCE_MS } from "./sql-pool.js";
 import type { Work } from "./transaction.js";
+
+/** How long the message of a handler that is out of time waits for the end of its transaction. */
+const ENDING_MS = 1000;
 
 /** One call of a handler. */
 export interface HandlerAttempt {
@@ -52,7 +55,7 @@ export class ServiceHandler {
 
   constructor(readonly definition: Definition, readonly inbox: string, readonly concurrency?: number) {}
 
-  /** Handles a delivery. After an early end the message goes back at once, but the handler keeps its worker. */
+  /** Handles a delivery. After an early end the message goes back, but the handler keeps its worker. */
   async handle(tx: Work, message: Message): Promise<void> {
     const { records, halted } = this.definition;
     const entry = records.entryOf(message);
@@ -67,6 +70,7 @@ export class ServiceHandler {
       }));
     } catch (error) {
       if (attempt.stage === "work" && error === attempt.ended.reason) {
+        await limited(attempt.transaction, ENDING_MS).catch(() => {});
         await tx.abortEarly(error as Error);
         await halted.race(attempt.running).catch(() => {});
       }

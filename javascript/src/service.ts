@@ -63,6 +63,8 @@ export interface Health {
   broker: boolean;
   /** Absent unless database is true, and the table can be read. */
   outbox?: OutboxStatus;
+  /** Whether all handlers of some address have outlived their time limit. If that lasts, only a restart helps. */
+  handlersHang: boolean;
 }
 
 /** The transaction of a PrismaClient, of Drizzle or Knex, or else of pg. */
@@ -85,6 +87,7 @@ export class Service<Db extends string | object = string> {
   /** It passes when running work has had its time. */
   readonly #halted = new Deadline();
   #broker?: Pool;
+  #client?: Client;
   #relaying?: Promise<void>;
   #stopped?: Promise<void>;
 
@@ -110,7 +113,8 @@ export class Service<Db extends string | object = string> {
    * Calls handler for each message of a queue or a subscription. topic://TOPIC means topic://TOPIC::SERVICE-NAME.
    * value is the body, as from readJson. If handler returns, its work in tx and its sends commit. If it throws or runs
    * out of time, they roll back, as in consume. An outage or a conflict of the database counts no failure.
-   * A handler that outlasts its transaction keeps its place, and no second one gets its message until it returns.
+   * A handler that outlasts its transaction loses its message, but keeps its place. This instance does not run that
+   * message again until the handler returns.
    * It throws TypeError after start, and for a second handler of an address.
    */
   handle<Value = unknown>(
@@ -233,6 +237,7 @@ export class Service<Db extends string | object = string> {
     const broker = new Pool(this.#settings);
     const client = new Client(broker);
     this.#broker = broker;
+    this.#client = client;
     for (const [address, each] of this.#handlers) {
       const onSubscribed = () => each.isAttached = true;
       const options = { concurrency: each.concurrency ?? usual, onSubscribed, signal };
@@ -325,7 +330,8 @@ export class Service<Db extends string | object = string> {
     }));
     const outbox = await limited(status, HEALTH_MS).catch(() => undefined);
     const areAttached = [...this.#handlers.values()].every(({ isAttached }) => isAttached);
-    return { database, broker: areAttached && Boolean(this.#broker?.isConnected()), outbox };
+    const handlersHang = Boolean(this.#client?.handlersHang);
+    return { database, broker: areAttached && Boolean(this.#broker?.isConnected()), outbox, handlersHang };
   }
 }
 

@@ -60,6 +60,8 @@ export interface Job {
   subject: Delivery;
   stopping: Deadline;
   askAhead(): void;
+  /** Notes that the handler has lost its message, and goes on. */
+  timeIsUp(): void;
 }
 
 /** The Transaction that a program gets, with the calls that only this package makes. */
@@ -71,7 +73,7 @@ export class Work implements Transaction {
   replyRefused = false;
   /** How many of an inbox's handlers are running for it. */
   inboxCalls = 0;
-  /** Whether the handler may commit in a database even without its message. A redelivery should wait for that. */
+  /** Whether the handler may commit in a database even without its message. Until then it does not hang. */
   commitsElsewhere = false;
   /** The error of abortEarly. */
   reported?: Error;
@@ -344,6 +346,7 @@ export class Work implements Transaction {
   async abortEarly(error: Error): Promise<void> {
     this.commitsElsewhere = false;
     this.reported = error;
+    this.#job?.timeIsUp();
     await this.abort(error);
     this.#pool.settings.onError(error);
   }

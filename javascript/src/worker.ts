@@ -1,5 +1,5 @@
 // The loop of consume.
-import { backOff, Deadline, LONGEST } from "./deadline.js";
+import { backOff, type Deadline, LONGEST } from "./deadline.js";
 import { nameOf } from "./decide.js";
 import {
   BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, NAME_A_SUBSCRIPTION, OutcomeExpired,
@@ -8,18 +8,14 @@ import {
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
 import { type Delivery, Receiver, type Source } from "./receiver.js";
-import { brokerDelay, LONGEST_PAUSE_MS, mayBePassed, namedDelay, REMEMBERED_RETRIES, serialAttempt } from "./retry.js";
-import { RECHECK_MS, type Running, STILL_HANDLED } from "./running.js";
+import { LONGEST_PAUSE_MS, mayWait, type Retries } from "./retry.js";
+import { type Call, RECHECK_MS, type Running, STILL_HANDLED } from "./running.js";
 import type { Session } from "./session.js";
 import { StalledCallers, TEMPORARY_ID } from "./stalled.js";
 import { type Transaction, Work } from "./transaction.js";
 
 /** An exclusive queue sends the same request again. */
 const BYPASS_PAUSE_MS = 100;
-/** How many serial groups in a row may begin to wait before a worker concludes that every message fails. */
-const FEW_GROUPS = 20;
-/** Its pause after each further one. If it grew, a batch of failing groups would hold up the others for minutes. */
-const GROUP_PAUSE_MS = 100;
 /** How long a message may wait for the database's commit of the one before it. Another worker can then have it. */
 const AHEAD_MS = 2000;
 /** Above this utilization of the event loop, asking ahead fills no idle time, and only costs a write of its own. */
@@ -39,25 +35,24 @@ export interface Task {
   /** How many of them have ever subscribed. */
   subscribed: number;
   running: Running;
+  retries: Retries;
 }
 
 /**
  * Handles one message after the other.
  *
- * A message whose error was not its fault returns to the head of its queue at once. If the worker gets it again too
- * soon, it holds it until it is due. If workers paused without it, each in turn would take that message and pause, and
- * none would reach the others. After RetryAfter or in a serial group, the message waits in the broker instead.
+ * A message whose error counts no failure waits in the broker. If it must keep its place, it returns to the head of its
+ * queue at once instead, and the worker that gets it too soon holds it. If workers paused without it, each in turn
+ * would take that message and pause, and none would reach the others.
  */
 export class Worker {
   readonly #session: Session;
   readonly #report: (error: Error) => void;
-  /** By the position of a message. */
-  readonly #retries = new Map<string, { attempts: number; due: number }>();
   readonly #callers = new StalledCallers();
-  /** Refusals, and different messages to retry, in a row. */
+  /** Failed subscriptions in a row. */
   #setbacks = 0;
-  /** The same for messages of serial groups. */
-  #waitingGroups = 0;
+  /** That of the latest handler. */
+  #running?: Call;
   /** The broker's commit that the latest handler has not waited for. The session serves nothing else until its end. */
   #earlier?: Promise<void>;
   /** Whether a handler has asked ahead, as only a service's do. The first is judged by the whole process so far. */
@@ -87,7 +82,8 @@ export class Worker {
     if (this.#wantsTopic && error instanceof Refused && !ENVIRONMENTAL.has(error.condition)) this.#wantsTopic = false;
     else if (error instanceof Refused && this.#mayPass(error.condition)) this.#report(error);
     else if (!(error instanceof Unavailable) && error !== this.task.stopping.reason) throw error;
-    await this.#noteSetback();
+    this.#setbacks++;
+    if (this.#setbacks > 1) await this.task.stopping.sleep(backOff(this.#setbacks - 1, LONGEST_PAUSE_MS));
   }
 
   /** A queue that is missing at the start is probably a typo. One that is deleted later may come back. */
@@ -95,16 +91,12 @@ export class Worker {
     return condition === FULL || this.#hasSubscribed && condition !== UNAUTHORIZED && ENVIRONMENTAL.has(condition);
   }
 
-  async #noteSetback(): Promise<void> {
-    this.#setbacks++;
-    if (this.#setbacks > 1) await this.task.stopping.sleep(backOff(this.#setbacks - 1, LONGEST_PAUSE_MS));
-  }
-
   /** Handles the messages of one connection. */
   async #subscribe(): Promise<void> {
     const { source, concurrency, durable, stopping } = this.task;
     const connection = await this.#session.connect(stopping);
-    const receiver = new Receiver(connection, this.#wantsTopic ? { ...source, isTopic: true } : source, this.pool);
+    const wanted = this.#wantsTopic ? { ...source, isTopic: true } : source;
+    const receiver = new Receiver(connection, wanted, this.pool, concurrency);
     try {
       await stopping.race(receiver.ready);
       if (receiver.isPrivate && durable) {
@@ -118,12 +110,13 @@ export class Worker {
         this.#report(lost(`messages of the topic ${source.address} may have been missed: ${NAME_A_SUBSCRIPTION}`));
       }
       this.#noteSubscribed();
-      if (this.#retries.size === 0) this.#setbacks = 0;
+      this.#setbacks = 0;
       while (!stopping.passed && !connection.ended.passed && (this.#earlier || connection.doubts === 0)) {
         const delivery = await receiver.next(stopping).catch((error) => {
           if (error instanceof Refused) this.#report(error); // the next subscription shows whether it is final
         });
         if (delivery && !stopping.passed) await this.#take(delivery);
+        if (receiver.isClosed) return;
       }
     } finally {
       await this.#earlier;
@@ -144,55 +137,20 @@ export class Worker {
     const replyTo = typeof message.replyTo === "string" ? message.replyTo : "";
     if (replyTo && this.#callers.has(replyTo)) return this.#leaveCaller(delivery, replyTo);
     const earlier = this.task.running.find(delivery);
-    if (earlier?.tx.commitsElsewhere) return this.#awaitCommit(delivery);
-    if (earlier?.hangs) {
+    if (earlier?.isToBlame) {
       const failure = new Error(STILL_HANDLED);
       receiver.giveBack(headers, failure);
       return this.#report(failure);
     }
-    if (earlier && mayBePassed(headers)) return receiver.postpone(headers, RECHECK_MS, STILL_HANDLED);
-    const key = headers["oncemq-position"];
-    const { attempts = 0, due = 0 } = this.#retries.get(key) ?? {};
-    const early = earlier ? RECHECK_MS : due - performance.now();
-    if (early > 1 && serialAttempt(headers) > 0) { // as after a refused commit, which can name no delay
-      this.#retries.delete(key);
-      return receiver.postpone(headers, early);
-    }
-    if (early > 1) {
-      await this.task.stopping.sleep(Math.min(early, receiver.settleTimeout / 4, LONGEST));
-      receiver.giveBack(headers); // the broker checks whether it has expired meanwhile
-      return;
-    }
-    this.#retries.delete(key);
-    await this.#handle(delivery, replyTo, serialAttempt(headers) || attempts + 1);
-  }
-
-  /** Holds a redelivery while its earlier handler may still commit. The broker would send it again and again. */
-  async #awaitCommit(delivery: Delivery): Promise<void> {
-    const { receiver, headers } = delivery;
-    const { running, stopping } = this.task;
-    const hold = new Deadline(receiver.settleTimeout / 4, stopping, receiver.connection.ended);
-    while (running.find(delivery)?.tx.commitsElsewhere && !hold.passed) await hold.sleep(RECHECK_MS);
-    hold.release();
-    receiver.giveBack(headers);
-  }
-
-  /** Plans the next attempt, unless the broker does. If every message fails, the worker slows down. */
-  async #retryLater({ headers }: Delivery, error: Error, attempts: number): Promise<void> {
-    const named = namedDelay(error);
-    const due = performance.now() + (named || backOff(attempts - 1, LONGEST_PAUSE_MS));
-    if (brokerDelay(headers, error) === 0) this.#retries.set(headers["oncemq-position"], { attempts, due });
-    const [oldest] = this.#retries.keys();
-    if (this.#retries.size > REMEMBERED_RETRIES) this.#retries.delete(oldest);
-    if (attempts > 1 || named > 0) return;
-    if (serialAttempt(headers) === 0) return this.#noteSetback();
-    this.#waitingGroups++;
-    if (this.#waitingGroups > FEW_GROUPS) await this.task.stopping.sleep(GROUP_PAUSE_MS);
+    const { ms, reason } = earlier ? { ms: RECHECK_MS, reason: STILL_HANDLED } : this.task.retries.remaining(headers);
+    if (ms <= 1) return this.#handle(delivery, replyTo);
+    if (mayWait(headers, receiver.handlers)) return receiver.postpone(headers, ms, reason);
+    await this.task.stopping.sleep(Math.min(ms, receiver.settleTimeout / 4, LONGEST));
+    receiver.giveBack(headers); // the broker checks whether it has expired meanwhile
   }
 
   /** Rejects or bypasses a request whose reply address stays full. */
   async #leaveCaller({ receiver, headers }: Delivery, replyTo: string): Promise<void> {
-    this.#setbacks = 0;
     if (TEMPORARY_ID.test(replyTo)) {
       const rejection = new Reject(`the caller reads no replies: ${replyTo} stays full`);
       receiver.giveBack(headers, rejection);
@@ -209,9 +167,9 @@ export class Worker {
    * Runs the handler, and ends its transaction. After askAhead, the next message need not wait for the broker's commit:
    * the work is in the database, so even a redelivery cannot change the order.
    */
-  async #handle(subject: Delivery, replyTo: string, attempts: number): Promise<void> {
-    const { stopping } = this.task;
-    const { receiver } = subject;
+  async #handle(subject: Delivery, replyTo: string): Promise<void> {
+    const { stopping, retries } = this.task;
+    const { receiver, headers } = subject;
     let timer: NodeJS.Timeout | undefined;
     let retracted: Promise<void> | undefined;
     const began = this.#asksAhead ? performance.eventLoopUtilization() : undefined;
@@ -222,7 +180,8 @@ export class Worker {
       receiver.ask();
       timer = setTimeout(() => retracted = receiver.retract(), Math.min(AHEAD_MS, receiver.settleTimeout / 4));
     };
-    const tx = new Work(this.pool, { session: this.#session, subject, stopping, askAhead });
+    const timeIsUp = () => this.#running?.timeIsUp();
+    const tx = new Work(this.pool, { session: this.#session, subject, stopping, askAhead, timeIsUp });
     let failure: Error | undefined;
     try {
       checkResult(await this.#call(tx, subject));
@@ -237,9 +196,9 @@ export class Worker {
     if (failure instanceof BadHandler) throw failure;
     if (failure && failure !== tx.reported) this.#report(failure);
     const finished = this.#finish(tx, replyTo, !timer, failure).then((error) => {
-      if (error) return this.#retryLater(subject, error, attempts);
-      this.#setbacks = 0;
-      this.#waitingGroups = 0;
+      if (!error) return retries.noteProgress(headers);
+      const brake = retries.plan(headers, error, receiver.hasPostponed(headers));
+      return brake > 0 ? stopping.sleep(brake) : undefined;
     });
     if (!timer || failure) return finished;
     this.#earlier = finished.catch(this.#report).finally(() => this.#earlier = undefined);
@@ -265,7 +224,9 @@ export class Worker {
   async #call(tx: Work, delivery: Delivery): Promise<unknown> {
     const { receiver, message } = delivery;
     const { ended } = receiver.connection;
-    const call = this.task.running.begin(delivery, tx);
+    // Once its message is back, the consumer of a handler that hangs may still own a group or an exclusive queue.
+    const call = this.task.running.begin(delivery, tx, () => tx.reported && receiver.close(this.pool.settings.silence));
+    this.#running = call;
     const cancel = ended.onPassed(() => {
       if (tx.id) return; // a commit reports its own outcome
       const cause = ended.reason;

@@ -7,7 +7,7 @@ import * as net from "node:net";
 import { test } from "node:test";
 import { Inbox, Outbox, Service } from "oncemq";
 import pg from "pg";
-import { site } from "./nodes.js";
+import { cli, site } from "./nodes.js";
 import { gate, setUp, until } from "./services.js";
 
 test("bad arguments are refused at once", () => {
@@ -56,7 +56,8 @@ test("without its database it does not start, and says so in its health", async 
   const { url, name, another } = await setUp(t);
   const service = another({}, url.replace(name, "missing"));
   await assert.rejects(service.start(), /preparing the service's tables.*missing/);
-  assert.deepEqual(await service.health(), { database: false, broker: false, outbox: undefined });
+  const health = await service.health();
+  assert.deepEqual(health, { database: false, broker: false, outbox: undefined, handlersHang: false });
 });
 
 test("its health needs the outbox, and not the inbox", async (t) => {
@@ -115,6 +116,51 @@ test("handlers leave the last connection of a program's pool, whose missing sett
   assert.match(errors.join(), /needs pipeline/);
   pool.emit("error", new Error("an idle connection is lost")); // without a listener, this would throw
   bank.open();
+});
+
+test("an instance whose handlers all hang says so, and leaves its queue to another", async (t) => {
+  const { service, name, errors, book, booked, place, another } = await setUp(t);
+  await cli("policy", "set", name, "exclusive=true", "max-failures=100");
+  const [healthy, bank] = [another(), gate()];
+  /** @type {unknown[]} */
+  const calls = [];
+  service.handle(name, (_, account) => calls.push(account) && bank.opened, { concurrency: 1, timeout: 100 });
+  healthy.handle(name, (tx, /** @type {string} */ account) => book(tx, account));
+  await service.start();
+  assert.equal((await service.health()).handlersHang, false);
+  for (const account of "ab") await place(name, account);
+  await until(() => calls.length > 0);
+  await healthy.start();
+  await until(async () => await booked() === "a,b");
+  assert.match(errors.join(), /all handlers hang/);
+  assert.equal((await service.health()).handlersHang, true);
+  await healthy.stop();
+  bank.open();
+  await place(name, "c");
+  await until(() => calls.includes("c"));
+  assert.equal((await service.health()).handlersHang, false);
+});
+
+test("the message of a handler that hangs counts failures, and gets no second handler", async (t) => {
+  const { service, name, place, next } = await setUp(t, { stopGrace: 1 });
+  await cli("policy", "set", name, "max-failures=3");
+  let calls = 0;
+  service.handle(name, () => new Promise(() => calls++), { concurrency: 2, timeout: 100 });
+  await place(name);
+  await service.start();
+  assert.match((await next(`DLQ.${name}`)).deadLetter?.description ?? "", /still running/);
+  assert.deepEqual([calls, (await service.health()).handlersHang], [1, false]);
+});
+
+test("a handler that hangs after a wait for the database counts no failure", async (t) => {
+  const { service, name, run, place } = await setUp(t, { stopGrace: 1 });
+  const info = async () => JSON.parse((await cli("queue", "info", name, "-o", "json")).stdout);
+  const hang = () => new Promise(() => {});
+  service.handle(name, (tx) => run(tx, "SELECT pg_sleep(3600)").then(hang, hang), { concurrency: 2, timeout: 1000 });
+  await place(name);
+  await service.start();
+  await until(() => info().then(({ depth, redelivered }) => depth === 0 || redelivered > 7)); // they are 0.5 s apart
+  assert.equal((await info()).depth, 1);
 });
 
 test("stop lets a running handler finish, and takes no more work", async (t) => {
