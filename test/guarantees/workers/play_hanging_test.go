@@ -120,5 +120,6 @@ func keepsGroupBehindEarlierHandler(r *run) {
 		r.orderLike(1, oncemq.Message{GroupID: "customer"}, 0)
 		r.wantNoSecondHandler(a)
 		a.w.next(2).succeed()
+		a.w.drain() // the final order has no group, so the other handler could commit it first
 	}
 }
