@@ -349,6 +349,7 @@ class ShopTest {
 
     @Test
     void inboxWaitsOutDatabaseTroubleAndConflictsWithoutAFailure() {
+        Nodes.admin(cluster, "PUT", "/policies/inbox", "{\"max-failures\": 1}");
         openAccount();
         handle("inbox", (message, attempt) -> {
             credit();
@@ -362,10 +363,11 @@ class ShopTest {
             if (attempt == 2) {
                 entities.flush();
             }
-            return attempt + " redelivered=" + message.getJMSRedelivered();
+            return attempt;
         });
+        Nodes.admin(cluster, "DELETE", "/policies/inbox", "");
         assertThat(balance()).isEqualTo(1);
-        assertOutboxHasSent("inbox.replies", "5 redelivered=false");
+        assertOutboxHasSent("inbox.replies", 5);
     }
 
     @Test

@@ -29,8 +29,9 @@ import org.apache.qpid.proton.engine.Delivery;
 final class Arrival {
     /** The flags of a delivery-tag: the broker obeys a delay; the message is in a serial group; it has no order. */
     static final int RETRY_TIMES = 1;
-    static final int SERIAL = 2;
+    private static final int SERIAL = 2;
     private static final int UNORDERED = 4;
+    private static final int MAY_WAIT = 8; // it may wait in the broker, as its worker has several handlers
 
     private static final String KEY = Arrival.class.getName();
     private static final Pattern PREFIX = Pattern.compile(
@@ -94,6 +95,11 @@ final class Arrival {
      */
     boolean isOrdered() {
         return !has(SERIAL) && (original.getGroupId() != null || has(RETRY_TIMES) && !has(UNORDERED));
+    }
+
+    /** Reports whether the message can spend a pause in the broker, without any loss of order. */
+    boolean mayWaitInBroker(int handlers) {
+        return has(MAY_WAIT) || has(SERIAL) || handlers > 1 && has(UNORDERED) && !isOrdered();
     }
 
     /** Returns a key that is the same for every delivery of the message. */

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Collectors;
 import org.apache.qpid.jms.message.JmsInboundMessageDispatch;
 import org.apache.qpid.jms.message.JmsMessage;
 import org.apache.qpid.jms.message.JmsOutboundMessageDispatch;
@@ -120,16 +121,26 @@ final class Coordinator {
 
     /** Sends the transaction's name, and returns once it is written, so that the commit cannot overtake it. */
     void name(String name) throws ProviderException, JMSException {
-        tell(wire.provider.getMessageFactory().createTextMessage(name));
+        // A request for the next message right after that write leaves with the commit, and shares its log entry.
+        List<Prefetch> asking = consumers.stream().filter(Prefetch::asksForEach).collect(Collectors.toList());
+        tell(wire.provider.getMessageFactory().createTextMessage(name), new ProviderSynchronization() {
+            @Override
+            public void onPendingSuccess() {
+                asking.forEach(Prefetch::askForOne);
+            }
+
+            @Override
+            public void onPendingFailure(ProviderException cause) {}
+        });
     }
 
-    private void tell(JmsMessage message) throws ProviderException, JMSException {
+    private void tell(JmsMessage message, ProviderSynchronization written) throws ProviderException, JMSException {
         if (names == null || !names.isOpenOn(wire)) {
             DirectSender sender = new DirectSender(wire, session, "$oncemq.tx", true);
             wire.call(sender::open);
             names = sender;
         }
-        wire.call(names.send(message));
+        wire.call(names.send(message), written);
     }
 
     /** Commits the transaction. After a ProviderException, its outcome is unknown. */
@@ -171,7 +182,7 @@ final class Coordinator {
         try {
             JmsMessage message = wire.provider.getMessageFactory().createTextMessage("rollback");
             failure.announce(message.getFacade(), received.size());
-            tell(message);
+            tell(message, null);
         } catch (ProviderException | JMSException e) {
             LOG.warn("The rollback counts a failure, because its reason could not be sent: {}", e.toString());
         }

@@ -18,9 +18,11 @@ public final class Failures {
      * Any other error counts a failure, and its text stays with the message. A rollback treats all its messages alike,
      * so with several, Reject only counts a failure for each.
      *
-     * <p>If the broker cannot do the waiting, this call does: for RetryLater outside a serial group, and below feature
-     * level 9. It also pauses while every message fails. A wait ends after 5 min or a quarter of the queue's
-     * settle-timeout, when the connection stops or is lost, and at an interrupt, whose status stays set.
+     * <p>After RetryLater, the message waits in the broker if its group is serial, or if it has come on a {@linkplain
+     * OncemqConnectionFactory#createWorkerConnection worker's connection} with several handlers and its queue is not
+     * exclusive. While every message does, each return takes 100 ms. Otherwise this call does the waiting, as it does
+     * for RetryAfter below feature level 9. That ends after 5 min or a quarter of the queue's settle-timeout, when the
+     * connection stops or is lost, and at an interrupt, whose status stays set.
      *
      * <p>It does nothing for a message that has not come through {@link OncemqConnectionFactory}.
      */

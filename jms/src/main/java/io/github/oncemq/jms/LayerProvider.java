@@ -36,6 +36,7 @@ final class LayerProvider extends ProviderWrapper<Provider> {
     private static final Logger LOG = LoggerFactory.getLogger(LayerProvider.class);
 
     final JmsConnectionInfo info;
+    final int handlers; // 0 unless the connection is a worker's
     final Retries.Attempts attempts = new Retries.Attempts();
     private final boolean localRecover;
     private final Map<JmsSessionId, Map<JmsConsumerId, Prefetch>> consumers = new ConcurrentHashMap<>();
@@ -44,10 +45,11 @@ final class LayerProvider extends ProviderWrapper<Provider> {
     private volatile ProviderException failure;
     private volatile Runnable beforeClose = () -> {};
 
-    LayerProvider(Provider next, JmsConnectionInfo info, boolean localRecover) {
+    LayerProvider(Provider next, JmsConnectionInfo info, boolean localRecover, int handlers) {
         super(next);
         this.info = info;
         this.localRecover = localRecover;
+        this.handlers = handlers;
     }
 
     /** Sets a task for the thread that closes the JMS connection. It runs once the sessions have ended. */
@@ -85,9 +87,8 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         return consumers.getOrDefault(session, Map.of()).values();
     }
 
-    /** Returns the consumer of a message, or null if it is closed or does not acknowledge. */
-    Prefetch consumerOf(JmsInboundMessageDispatch envelope) {
-        JmsConsumerId id = envelope.getConsumerId();
+    /** Returns a consumer, or null if it is closed or does not acknowledge. */
+    Prefetch consumer(JmsConsumerId id) {
         Prefetch consumer = consumers.getOrDefault(id.getParentId(), Map.of()).get(id);
         return consumer != null && Prefetch.acknowledges(consumer.info) ? consumer : null;
     }
@@ -104,7 +105,7 @@ final class LayerProvider extends ProviderWrapper<Provider> {
                 Map<JmsConsumerId, Prefetch> others =
                         consumers.computeIfAbsent(consumer.getParentId(), session -> new ConcurrentHashMap<>());
                 others.values().removeIf(other -> other.info.isClosed()); // the broker refused or closed them
-                others.put(consumer.getId(), new Prefetch(consumer, new Retries(this)));
+                others.put(consumer.getId(), new Prefetch(consumer, this));
             }
         } else if (resource instanceof JmsConnectionInfo && failsOver()) {
             ClientIdWatch.start(info, request, this::onConnectionFailure);
@@ -144,10 +145,22 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         }
     }
 
+    /** Qpid's own pull takes its credit back after each time-out, and does not return during an outage. */
+    @Override
+    public void pull(JmsConsumerId id, long timeout, AsyncResult request) throws ProviderException {
+        Prefetch consumer = consumer(id);
+        if (timeout != 0 && consumer != null && consumer.asksForEach()) {
+            consumer.awaitMessage(timeout);
+            request.onSuccess();
+        } else {
+            next.pull(id, timeout, request);
+        }
+    }
+
     @Override
     public void acknowledge(JmsInboundMessageDispatch envelope, ACK_TYPE type, AsyncResult request)
             throws ProviderException {
-        Prefetch consumer = consumerOf(envelope);
+        Prefetch consumer = consumer(envelope.getConsumerId());
         if (consumer != null && (type == ACK_TYPE.DELIVERED || type == ACK_TYPE.ACCEPTED)) {
             consumer.counts.shown(envelope);
         }
@@ -177,6 +190,9 @@ final class LayerProvider extends ProviderWrapper<Provider> {
         } else {
             settleIfFailed(consumer, envelope, failed);
             next.acknowledge(envelope, outcome, request);
+            if (consumer != null && failed) {
+                consumer.retries.slowDown();
+            }
         }
     }
 
@@ -273,7 +289,7 @@ final class LayerProvider extends ProviderWrapper<Provider> {
             envelope.getConsumerInfo().getDispatcher().onInboundMessage(envelope);
             return;
         }
-        Prefetch consumer = consumerOf(envelope);
+        Prefetch consumer = consumer(envelope.getConsumerId());
         if (consumer != null) {
             consumer.counts.arrived(envelope);
         }

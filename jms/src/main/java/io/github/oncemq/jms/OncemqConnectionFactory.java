@@ -210,28 +210,44 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         return open(Connections.Topics::new, username, password);
     }
 
+    /**
+     * Creates a connection, as the factory's user, for a listener that has up to that many threads, at least 1. Its
+     * consumers share the groups: each owns a group only while it holds one of its messages. With several threads,
+     * groups and retries take turns, and a message waits in the broker after {@link RetryLater}. Groups need level 12.
+     *
+     * <p>Each consumer must receive again promptly, or be closed. Even with a prefetch of 0, it can be given its next
+     * message during a commit, or after a receive has timed out.
+     */
+    public Connection createWorkerConnection(int handlers) throws JMSException {
+        if (handlers < 1) {
+            throw new IllegalArgumentException("handlers is " + handlers + ": want 1 or more");
+        }
+        JmsConnectionInfo info = infoFor(getUsername(), getPassword());
+        return open(Connections.Unified::new, info, getUsername(), getPassword(), handlers).info.getConnection();
+    }
+
     private JmsConnection open(Connections.Kind kind, String username, String password) throws JMSException {
-        return open(kind, infoFor(username, password), username, password).info.getConnection();
+        return open(kind, infoFor(username, password), username, password, 0).info.getConnection();
     }
 
     /** Opens a connection with a client ID of its own, for a relay. It logs in when it is started. */
     LayerProvider openOwn() throws JMSException {
         JmsConnectionInfo info = ownInfoFor(getUsername(), getPassword());
         info.setAwaitClientID(true);
-        LayerProvider provider = open(Connections.Unified::new, info, getUsername(), getPassword());
+        LayerProvider provider = open(Connections.Unified::new, info, getUsername(), getPassword(), 0);
         info.getConnection().setExceptionListener(null); // the relay replaces a failed connection itself
         return provider;
     }
 
-    private LayerProvider open(Connections.Kind kind, JmsConnectionInfo info, String username, String password)
-            throws JMSException {
+    private LayerProvider open(Connections.Kind kind, JmsConnectionInfo info, String username, String password,
+            int handlers) throws JMSException {
         LayerProvider provider;
         OwnAddresses addresses;
         try {
-            OpenProperties.announce(info, uri(), clientName);
+            OpenProperties.announce(info, uri(), clientName, handlers);
             Provider transport = transportFor(info, FailoverDefaults.apply(uri()));
             addresses = new OwnAddresses(transport, uri());
-            provider = new LayerProvider(transport, info, localRecover);
+            provider = new LayerProvider(transport, info, localRecover, handlers);
         } catch (Exception e) {
             throw JmsExceptionSupport.create(e);
         }
@@ -284,11 +300,11 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
         info.setAwaitClientID(false);
         info.setConnectTimeout(timeout);
         info.setCloseTimeout(Math.min(timeout, 500));
-        OpenProperties.announce(info, node, clientName);
+        OpenProperties.announce(info, node, clientName, 0);
         try {
             Provider provider = transportFor(info,
                     URISupport.applyParameters(node, Map.of("transport.connectTimeout", Long.toString(timeout))));
-            return new LayerProvider(provider, info, false);
+            return new LayerProvider(provider, info, false, 0);
         } catch (Exception e) {
             throw JmsExceptionSupport.create(e);
         }

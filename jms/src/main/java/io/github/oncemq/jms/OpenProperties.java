@@ -20,11 +20,14 @@ final class OpenProperties {
     private OpenProperties() {}
 
     /** Adds our properties to the application's, which take precedence. A null name means the program's. */
-    static void announce(JmsConnectionInfo info, URI uri, String name) {
+    static void announce(JmsConnectionInfo info, URI uri, String name, int handlers) {
         Map<String, Object> ours = new HashMap<>();
         // A JMS transaction begins with its receive, so it looks idle for as long as its handler works.
         ours.put("oncemq:long-transactions", true);
         ours.put("oncemq:tag-flags", true);
+        if (handlers > 0) { // the connection is a worker's
+            ours.put("oncemq:handlers", handlers);
+        }
         if (alwaysFailsOver(uri)) {
             ours.put("oncemq:reconnects", true); // a slow node may send it away
         }

@@ -2,6 +2,7 @@ package io.github.oncemq.jms;
 
 import java.lang.reflect.Field;
 import java.util.Collection;
+import java.util.concurrent.TimeUnit;
 import org.apache.qpid.jms.JmsMessageConsumer;
 import org.apache.qpid.jms.meta.JmsConsumerInfo;
 import org.apache.qpid.jms.provider.ProviderException;
@@ -17,6 +18,7 @@ import org.slf4j.LoggerFactory;
  */
 final class Prefetch {
     private static final Logger LOG = LoggerFactory.getLogger(Prefetch.class);
+    private static final long ASK_MILLIS = 200; // how often a wait checks the credit, which a failover takes away
 
     /** One step of a rewind. */
     interface Step {
@@ -29,10 +31,12 @@ final class Prefetch {
     final Retries retries;
     /** Whether any of its messages has been {@linkplain Arrival#isOrdered ordered}. */
     volatile boolean getsOrdered;
+    private final LayerProvider provider;
     private final MessageQueue queue;
 
-    Prefetch(JmsConsumerInfo info, Retries retries) throws ProviderException {
-        this.retries = retries;
+    Prefetch(JmsConsumerInfo info, LayerProvider provider) throws ProviderException {
+        this.provider = provider;
+        retries = new Retries(provider);
         this.info = info;
         consumer = (JmsMessageConsumer) info.getDispatcher();
         counts = new RedeliveryCounts(info.getPrefetchSize());
@@ -51,6 +55,45 @@ final class Prefetch {
         return !info.isBrowser() && !info.isPresettle() && !info.isConnectionConsumer();
     }
 
+    /** Reports whether this is a worker's consumer that receives without a prefetch. */
+    boolean asksForEach() {
+        return provider.handlers > 0 && info.getPrefetchSize() == 0 && !info.isListener();
+    }
+
+    /**
+     * Asks the broker for one message, unless the consumer has one or has asked. Call it on the I/O thread, while the
+     * session's thread waits. That could otherwise just have taken a message, behind which the next would wait.
+     */
+    void askForOne() {
+        var link = ((AmqpConsumer) info.getId().getProviderHint()).getEndpoint();
+        if (!info.isClosed() && queue.isEmpty() && link.getCredit() == 0) {
+            link.flow(1);
+        }
+    }
+
+    /** Waits until the consumer has a message or is stopped, for at most timeout ms. A negative one means no limit. */
+    void awaitMessage(long timeout) throws ProviderException {
+        long began = System.nanoTime();
+        long limit = timeout < 0 ? Long.MAX_VALUE : timeout;
+        try {
+            for (long left = limit; left > 0 && queue.isRunning();
+                    left = limit - TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began)) {
+                Wire wire = provider.wire();
+                if (wire != null) {
+                    attempt(() -> wire.run(this::askForOne));
+                }
+                var next = queue.dequeue(Math.min(left, ASK_MILLIS));
+                if (next != null) {
+                    queue.enqueueFirst(next); // the queue cannot wait without taking it
+                    return;
+                }
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new ProviderException("the thread was interrupted", e);
+        }
+    }
+
     /**
      * Makes consumers start again at the oldest message. It stops them, returns the received messages, releases the
      * prefetched ones and restarts them. If the connection is lost meanwhile, the failover has the same effect.
@@ -67,6 +110,7 @@ final class Prefetch {
         for (Prefetch each : consumers) {
             if (!each.info.isClosed()) {
                 attempt(() -> wire.run(each::release));
+                each.retries.slowDown();
                 wire.post(result -> wire.provider.start(each.info, result));
             }
         }
@@ -97,7 +141,7 @@ final class Prefetch {
         try {
             step.run();
         } catch (ProviderException e) {
-            LOG.debug("A step of a rollback or recovery failed", e);
+            LOG.debug("A step of a receive, rollback or recovery failed", e);
         }
     }
 }

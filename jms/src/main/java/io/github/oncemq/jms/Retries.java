@@ -16,15 +16,16 @@ final class Retries {
     /** It is well below the default tx-timeout, which would count a failure. */
     private static final long MAX_HOLD_MILLIS = 300_000;
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
-    /** How many serial groups in a row may begin to wait before the consumer concludes that every message fails. */
-    private static final int FEW_GROUPS = 20;
-    /** Its pause after each further one. If it grew, a batch of failing groups would hold up the others for minutes. */
-    private static final long GROUP_PAUSE_MILLIS = 100;
+    /** How many messages in a row may go back to wait before the consumer concludes that every message fails. */
+    private static final int FEW_MESSAGES = 20;
+    /** Its pause after each further one. If it grew, a batch of failing messages would hold up the others for long. */
+    private static final long SLOW_PAUSE_MILLIS = 100;
 
     /** The failures that were reported for the messages in hand. */
     final List<Failure> reported = new CopyOnWriteArrayList<>();
     private final LayerProvider provider;
-    private int waitingGroups; // only the session's thread uses it
+    private long postponed; // the messages in a row that have gone to wait in the broker; only for the session's thread
+    private Arrival slowAfter; // the last of those, while a pause is due after it
 
     Retries(LayerProvider provider) {
         this.provider = provider;
@@ -36,7 +37,7 @@ final class Retries {
         if (choice instanceof RetryLater) {
             delayMillis = pause(arrival, choice);
         } else {
-            waitingGroups = 0;
+            postponed = 0;
         }
         reported.removeIf(earlier -> earlier.arrival == arrival);
         reported.add(new Failure(arrival, choice == null ? error : choice, delayMillis));
@@ -48,7 +49,7 @@ final class Retries {
             reported.clear();
         }
         if (consumed) {
-            waitingGroups = 0;
+            postponed = 0;
         }
     }
 
@@ -59,15 +60,21 @@ final class Retries {
             return named;
         }
         long millis = named > 0 ? named : backOff(provider.attempts.countRetry(arrival));
-        if (!arrival.has(Arrival.SERIAL)) {
-            hold(arrival, millis);
+        if (!arrival.mayWaitInBroker(provider.handlers)) {
+            sleep(arrival, millis);
             return 0;
         }
-        if (!arrival.hasFailedBefore) {
-            waitingGroups++;
-            hold(arrival, waitingGroups > FEW_GROUPS ? GROUP_PAUSE_MILLIS : 0);
-        }
+        postponed++;
+        slowAfter = postponed > FEW_MESSAGES ? arrival : null;
         return millis;
+    }
+
+    /** Keeps the consumer from racing through its queue while every message fails. Call it once they have gone back. */
+    void slowDown() {
+        if (slowAfter != null) {
+            sleep(slowAfter, SLOW_PAUSE_MILLIS);
+            slowAfter = null;
+        }
     }
 
     private static long backOff(int attempts) {
@@ -78,15 +85,15 @@ final class Retries {
         return millis - ThreadLocalRandom.current().nextLong(millis / 4);
     }
 
-    private void hold(Arrival arrival, long millis) {
+    private void sleep(Arrival arrival, long millis) {
         long limit = Math.min(MAX_HOLD_MILLIS, arrival.settleTimeoutMillis() / 4);
         long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Math.min(millis, limit));
-        while (end - System.nanoTime() > 0 && mayHold(arrival)) {
+        while (end - System.nanoTime() > 0 && maySleep(arrival)) {
             LockSupport.parkNanos(Math.min(end - System.nanoTime(), POLL_NANOS));
         }
     }
 
-    private boolean mayHold(Arrival arrival) {
+    private boolean maySleep(Arrival arrival) {
         Wire wire = provider.wire();
         return wire != null && wire.carried(arrival.envelope) && provider.info.getConnection().isStarted()
                 && !arrival.envelope.getConsumerInfo().isClosed() && !Thread.currentThread().isInterrupted();

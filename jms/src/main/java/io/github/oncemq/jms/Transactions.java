@@ -114,7 +114,7 @@ final class Transactions implements JmsTransactionContext {
 
     /** A doomed transaction takes the message too, so that its rollback returns it. */
     private synchronized void accept(JmsInboundMessageDispatch envelope) {
-        Prefetch consumer = provider.consumerOf(envelope);
+        Prefetch consumer = provider.consumer(envelope.getConsumerId());
         if (consumer != null) {
             consumer.counts.shown(envelope);
         }

@@ -14,8 +14,7 @@ import org.springframework.boot.ssl.SslBundle;
  * single bean of that type.
  */
 final class Broker {
-    /** With Qpid's 1,000, a listener's first thread would take a whole backlog, and the others would be idle. */
-    private static final int PREFETCH = 10;
+    private static final int BROWSER_PREFETCH = 10;
     /** In ms. With Qpid's minute, a host that drops packets would keep a client from the next node for that long. */
     private static final String CONNECT_TIMEOUT = "5000";
     /** A node that accepts the socket but refuses the client uses up one attempt, so this is enough for five. */
@@ -51,7 +50,9 @@ final class Broker {
         defaults.put(FailoverUri.NESTED + "transport.connectTimeout", CONNECT_TIMEOUT);
         OncemqConnectionFactory factory = new OncemqConnectionFactory(details.getUser(), details.getPassword());
         factory.setClientName(clientName);
-        ((JmsDefaultPrefetchPolicy) factory.getPrefetchPolicy()).setAll(PREFETCH);
+        var prefetch = (JmsDefaultPrefetchPolicy) factory.getPrefetchPolicy();
+        prefetch.setAll(0); // a prefetched message would wait behind a call that hangs, and its group with it
+        prefetch.setQueueBrowserPrefetch(BROWSER_PREFETCH);
         factory.setValidatePropertyNames(false); // Qpid and Spring would drop a header such as tenant-id
         SslBundle bundle = details.getSslBundle();
         if (bundle != null) {

@@ -10,8 +10,8 @@ import java.lang.annotation.Target;
  * Makes the database work of a {@code @JmsListener} method happen once for each message. The method runs in a database
  * transaction that also records the message, and is skipped for a repeat. Any exception rolls that transaction back.
  *
- * <p>While the database has trouble, the listener keeps its message and tries again. It tries five times after an
- * optimistic-lock conflict. Any other exception counts towards a dead letter.
+ * <p>Trouble of the database has the effect of {@link io.github.oncemq.jms.RetryLater}. The listener tries five times
+ * after an optimistic-lock conflict. Any other exception counts towards a dead letter.
  *
  * <p>The method's return value goes through the outbox, as do its sends by a template or on its Session argument. If
  * the work is done again after a restore of the database, its messages have the same IDs as before. If the method has

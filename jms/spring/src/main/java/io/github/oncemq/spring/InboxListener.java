@@ -1,6 +1,7 @@
 package io.github.oncemq.spring;
 
 import io.github.oncemq.jms.DatabaseRetry;
+import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.Reject;
 import io.github.oncemq.jms.RetryLater;
 import jakarta.jms.BytesMessage;
@@ -9,16 +10,19 @@ import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.Session;
 import jakarta.jms.StreamMessage;
+import java.sql.SQLException;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.springframework.dao.OptimisticLockingFailureException;
 import org.springframework.jms.listener.AbstractMessageListenerContainer;
 import org.springframework.jms.listener.SessionAwareMessageListener;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
-/** Stands between a container and Spring's listener for an {@link Inbox} method, and repeats its transaction. */
+/** Stands between a container and Spring's listener for an {@link Inbox} method, and has its transaction retried. */
 final class InboxListener implements SessionAwareMessageListener<Message> {
     private static final int CONFLICT_TRIES = 5;
     private static final long FIRST_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
@@ -58,20 +62,35 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
     }
 
     private static boolean isConflict(Throwable error) {
-        Throwable cause = error;
-        for (int depth = 0; cause != null && depth < MAX_CAUSES; depth++) {
-            if (cause instanceof RetryLater || cause instanceof Reject) {
-                return false;
-            }
-            if (cause instanceof OptimisticLockingFailureException || cause.getClass().getName().equals(JPA_CONFLICT)) {
-                return true;
-            }
-            cause = cause.getCause();
-        }
-        return false;
+        Throwable decisive = firstCause(error, cause -> isChoice(cause)
+                || cause instanceof OptimisticLockingFailureException
+                || cause.getClass().getName().equals(JPA_CONFLICT));
+        return decisive != null && !isChoice(decisive);
+    }
+
+    private static boolean isChoice(Throwable error) {
+        return error instanceof RetryLater || error instanceof Reject;
+    }
+
+    /** Returns the outermost match among an error and its causes, or null. */
+    private static Throwable firstCause(Throwable error, Predicate<Throwable> matches) {
+        return Stream.iterate(error, cause -> cause != null, Throwable::getCause).limit(MAX_CAUSES)
+                .filter(matches).findFirst().orElse(null);
     }
 
     private void outlastDatabaseTrouble(Message message, Session session) throws JMSException {
+        if (Beans.rootOf(container.getConnectionFactory()) instanceof OncemqConnectionFactory) {
+            try {
+                attempt(message, session);
+                return;
+            } catch (JMSException | RuntimeException e) {
+                if (DatabaseRetry.isTransient(e) && firstCause(e, InboxListener::isChoice) == null) {
+                    throw new RetryLater(String.valueOf(firstCause(e, SQLException.class::isInstance)), e);
+                }
+                throw e;
+            }
+        }
+        // Another factory cannot return a message without counting a failure, so the thread holds it.
         AtomicInteger attempts = new AtomicInteger();
         DatabaseRetry.run(() -> {
             if (attempts.incrementAndGet() > 1 && !container.isRunning()) {

@@ -26,8 +26,9 @@ import org.springframework.jms.support.JmsUtils;
  * its own, so that callers can give up. If it fails, the next call tries again. Safe for use by several threads.
  */
 final class LazyConnection {
-    /** What the user of a connection needs from it. */
-    record Settings(boolean keepsProducers, boolean receivesLocally, Duration patience, BooleanSupplier isAbandoned) {}
+    /** What the user of a connection needs from it. It has no handlers unless it is one listener's. */
+    record Settings(boolean keepsProducers, boolean receivesLocally, int handlers, Duration patience,
+            BooleanSupplier isAbandoned) {}
 
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
@@ -117,7 +118,8 @@ final class LazyConnection {
         JmsConnection opened = null;
         Throwable problem = null;
         try {
-            opened = (JmsConnection) factory.createConnection();
+            opened = (JmsConnection) (settings.handlers > 0
+                    ? factory.createWorkerConnection(settings.handlers) : factory.createConnection());
             logIn(opened);
         } catch (JMSException | RuntimeException | Error e) {
             problem = e;

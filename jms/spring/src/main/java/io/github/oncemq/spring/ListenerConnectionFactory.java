@@ -3,6 +3,7 @@ package io.github.oncemq.spring;
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.Connection;
 import java.time.Duration;
+import java.util.function.IntSupplier;
 import org.springframework.core.InfrastructureProxy;
 import org.springframework.jms.connection.DelegatingConnectionFactory;
 
@@ -14,7 +15,7 @@ import org.springframework.jms.connection.DelegatingConnectionFactory;
  * <p>Spring binds a listener's session to the object that an InfrastructureProxy wraps. All the starter's factories
  * wrap the same one, so a template finds that session.
  */
-final class ListenerConnectionFactory extends DelegatingConnectionFactory implements InfrastructureProxy {
+class ListenerConnectionFactory extends DelegatingConnectionFactory implements InfrastructureProxy {
     /** Spring then logs that the listener has no broker, and tries again. */
     private static final Duration PATIENCE = Duration.ofMinutes(2);
 
@@ -28,10 +29,24 @@ final class ListenerConnectionFactory extends DelegatingConnectionFactory implem
         setTargetConnectionFactory(plain);
     }
 
-    /** A local receive returns after its time-out even during an outage, so that an idle listener can stop. */
+    /** Returns a factory for one listener, whose connections share the groups. It is abandoned with this one. */
+    ListenerConnectionFactory forListener(IntSupplier threads) {
+        return new ListenerConnectionFactory(plain, keepsProducers) {
+            @Override
+            public Connection createConnection() {
+                return ListenerConnectionFactory.this.connect(threads.getAsInt());
+            }
+        };
+    }
+
     @Override
     public Connection createConnection() {
-        var settings = new LazyConnection.Settings(keepsProducers, true, PATIENCE, () -> abandoned);
+        return connect(0);
+    }
+
+    /** A local receive returns after its time-out even during an outage, so that an idle listener can stop. */
+    private Connection connect(int handlers) {
+        var settings = new LazyConnection.Settings(keepsProducers, true, handlers, PATIENCE, () -> abandoned);
         return new LazyConnection(plain, settings).jms;
     }
 

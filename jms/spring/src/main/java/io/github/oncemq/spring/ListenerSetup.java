@@ -88,7 +88,7 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
         }
         if (isOurs(container.getConnectionFactory())) {
             checkClientId(container);
-            container.setConnectionFactory(connections);
+            container.setConnectionFactory(connections.forListener(() -> ListenerWiring.threads(container, endpoint)));
             containers.add(container);
         }
         if (endpoint instanceof MethodJmsListenerEndpoint annotated

@@ -13,6 +13,8 @@ import java.util.stream.Stream;
 import org.apache.qpid.jms.JmsConnectionFactory;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.jms.config.AbstractJmsListenerEndpoint;
+import org.springframework.jms.config.JmsListenerEndpoint;
 import org.springframework.jms.config.MethodJmsListenerEndpoint;
 import org.springframework.jms.connection.DelegatingConnectionFactory;
 import org.springframework.jms.connection.JmsTransactionManager;
@@ -216,12 +218,17 @@ final class ListenerWiring {
         }
     }
 
-    /** A simple container does not tell its concurrency, so only that of the annotation is known. */
     private boolean hasSeveralThreads() {
+        return threads(container, endpoint) > 1;
+    }
+
+    /** Returns the most threads of a container. A simple one does not tell, so only its endpoint's are known. */
+    static int threads(AbstractMessageListenerContainer container, JmsListenerEndpoint endpoint) {
         if (container instanceof DefaultMessageListenerContainer polling) {
-            return polling.getMaxConcurrentConsumers() > 1;
+            return polling.getMaxConcurrentConsumers();
         }
-        return endpoint != null && endpoint.getConcurrency() != null && !endpoint.getConcurrency().matches("(.*-)?1");
+        String range = endpoint instanceof AbstractJmsListenerEndpoint known ? known.getConcurrency() : null;
+        return range == null ? 1 : Integer.parseInt(range.substring(range.indexOf('-') + 1));
     }
 
     private void checkAnnotations() {

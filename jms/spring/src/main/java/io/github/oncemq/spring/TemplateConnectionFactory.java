@@ -32,7 +32,7 @@ final class TemplateConnectionFactory extends CachingConnectionFactory implement
     @Override
     protected Connection doCreateConnection() {
         shared = new LazyConnection(target.plain,
-                new LazyConnection.Settings(target.keepsProducers, false, SESSION_PATIENCE, () -> false));
+                new LazyConnection.Settings(target.keepsProducers, false, 0, SESSION_PATIENCE, () -> false));
         return shared.jms;
     }
 

@@ -32,6 +32,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.logging.Level;
 import javax.sql.DataSource;
 import liquibase.integration.spring.SpringLiquibase;
+import org.apache.qpid.jms.JmsConnectionFactory;
 import org.flywaydb.core.Flyway;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -331,8 +332,11 @@ class DatabaseSetupTest {
                 });
     }
 
-    @Test
-    void inboxWaitsForADataSourceThatThrowsItsOwnException() {
+    /** Plain Qpid JMS cannot return a message without a failure, so there the listener keeps it. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void inboxWaitsForADataSourceThatThrowsItsOwnException(boolean hasPlainQpid) {
+        Nodes.admin(CLUSTER, "PUT", "/policies/" + queue, "{\"max-failures\": 1}");
         AtomicInteger failures = new AtomicInteger();
         DataSource lookUp = new DriverManagerDataSource(URL) {
             @Override
@@ -343,15 +347,17 @@ class DatabaseSetupTest {
                 return super.getConnection();
             }
         };
-        application.withPropertyValues("oncemq.outbox.relay-enabled=false").withBean(DataSource.class, () -> lookUp)
+        ApplicationContextRunner chosen = !hasPlainQpid ? application
+                : application.withBean(JmsConnectionFactory.class, () -> new JmsConnectionFactory(CLUSTER.uri()));
+        chosen.withPropertyValues("oncemq.outbox.relay-enabled=false").withBean(DataSource.class, () -> lookUp)
                 .withBean(Witness.class).run(context -> {
                     failures.set(4);
                     context.getBean(JmsTemplate.class).convertAndSend(queue, "bills");
-                    assertThat(context.getBean(Witness.class).redelivered.join()).isFalse();
+                    assertThat(context.getBean(Witness.class).redelivered.join()).isEqualTo(!hasPlainQpid);
                 });
     }
 
-    /** It tells whether its first message had failed before. */
+    /** It tells whether its first message was delivered before. */
     static class Witness {
         final CompletableFuture<Boolean> redelivered = new CompletableFuture<>();
 

@@ -40,8 +40,8 @@ class OrderTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"true, auto", "false, client"})
-    void noPrefetchedStepOvertakesOneThatIsRetried(boolean transacted, String acknowledgeMode) {
+    @CsvSource({"true, auto, 0", "true, auto, 10", "false, client, 10"})
+    void noPrefetchedStepOvertakesOneThatIsRetried(boolean transacted, String acknowledgeMode, int prefetch) {
         String url = "amqp://" + CLUSTER.nodes().get(0).address();
         String queue = UUID.randomUUID().toString();
         try (JMSContext jms = new OncemqConnectionFactory(url).createContext()) {
@@ -50,7 +50,7 @@ class OrderTest {
             }
         }
         Bank bank = new Bank();
-        Applications.withJms(url).withBean(Bank.class, () -> bank)
+        Applications.withJms(url + "?jms.prefetchPolicy.all=" + prefetch).withBean(Bank.class, () -> bank)
                 .withPropertyValues("queue=" + queue, "spring.jms.listener.session.transacted=" + transacted,
                         "spring.jms.listener.session.acknowledge-mode=" + acknowledgeMode)
                 .run(context -> Nodes.await(() -> CLUSTER.depth(queue) == 0));
