@@ -90,6 +90,10 @@ func TestInheritedSettingsDropNoMessageThatArtemisKept(t *testing.T) {
 			`{'policies':{'#':{'max-redelivery-delay':20,'redelivery-delay':2},` +
 				`'a':{'max-redelivery-delay':5000,'redelivery-delay':500}}}`, "",
 		},
+		"many attempts stay without a pause": {
+			settings("a", tags("max-delivery-attempts", "11"), "b", tags("max-delivery-attempts", "-1")),
+			`{'policies':{'a':{'max-failures':11,'redelivery-delay':0},'b':{'max-failures':0,'redelivery-delay':0}}}`, "",
+		},
 		"an inherited key wins over the flag": {
 			settings("#", tags("default-last-value-key", "k")) + queueWith("a", `last-value="true"`),
 			`{'queues':['a'],'policies':{'#':{'last-value-key':'k'}}}`, "",

@@ -20,6 +20,7 @@ var (
 		{"duplicate IDs", "a message with a used ID and another body was skipped; now it is a dead letter"},
 		{"duplicate IDs", "where id-cache-size is not set, an address now remembers them for 24 h, as far as memory allows"},
 		{"STOMP NACK", "it discarded the message; now the message comes again, until max-failures makes it a dead letter"},
+		{"redelivery-delay", "later messages passed a failed one during its delay; now its group or exclusive queue waits"},
 	}
 	// protocolBehaviours concern the protocols that Artemis has added to those of HornetQ.
 	protocolBehaviours = []behaviour{

@@ -66,11 +66,12 @@ func TestOpenMQSettingsKeepTheirMeaning(t *testing.T) {
 	}{
 		"without queries nothing has a limit": {
 			[]string{"c", "imq.autocreate.destination.limitBehavior=REMOVE_OLDEST"},
-			`'#':{'dead-letter-address':'mq.sys.dmq','expiry-address':'mq.sys.dmq','max-failures':0}`, "not given",
+			`'#':{'dead-letter-address':'mq.sys.dmq','expiry-address':'mq.sys.dmq','max-failures':0,'redelivery-delay':0}`,
+			"not given",
 		},
 		"limits for new destinations": {
 			[]string{"c", "imq.autocreate.destination.maxTotalMsgBytes=3K", "d", query("a", "Queue", "FLOW_CONTROL", "true")},
-			`'max-bytes':3072,'max-failures':0,'max-messages':100000,'when-full':'refuse'}`, "",
+			`'max-bytes':3072,'max-failures':0,'max-messages':100000,'redelivery-delay':0,'when-full':'refuse'}`, "",
 		},
 		"one switch for creation": {[]string{"c", "imq.autocreate.topic=false"}, `'#':{'auto-create':false`, "one setting"},
 		"a queue and a topic share a name": {

@@ -10,6 +10,9 @@ import (
 // maxPolicies is the number of policies that a cluster can have.
 const maxPolicies = 1000
 
+// attemptsAtOnce is how many attempts a message gets without a pause, if its policies have no redelivery-delay.
+const attemptsAtOnce = 10
+
 // patternPolicy is a policy of the definitions.
 type patternPolicy struct {
 	pattern  string
@@ -55,6 +58,7 @@ func writePolicies(r *report, probes []*probe) map[string]adminapi.Settings {
 
 // difference returns the settings of wanted that inherited does not give. A default that the files state is kept if it
 // is not simply "off". max-failures is always written, because without it a failing message is retried for an hour.
+// So is a redelivery-delay of 0 for over ten attempts, because the later ones would pause.
 func difference(wanted, inherited policy) policy {
 	own := policy{}
 	for _, info := range command.Settings {
@@ -63,6 +67,9 @@ func difference(wanted, inherited policy) policy {
 		stated := !isSet && ((v.from != nil && v.number > 0) || s == command.WhenFull || s == command.MaxFailures)
 		if _, chosen := wanted[s]; chosen && !isSet && s == command.DuplicateIDs {
 			stated = true // OncemQ's own default has no limit
+		}
+		if !isSet && s == command.RedeliveryDelay && wanted.bound(command.MaxFailures) > attemptsAtOnce {
+			stated = true
 		}
 		if wanted.matters(s) && (stated || !v.equals(inherited.get(s))) {
 			own[s] = v
