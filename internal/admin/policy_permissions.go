@@ -185,7 +185,9 @@ func (c *policyChange) changes(settings ...command.Setting) bool {
 // changesFailures reports whether the change affects when or where failed messages of source are dead-lettered.
 func (c *policyChange) changesFailures(source string) bool {
 	isRetryFor := func(v command.PolicyValue) bool { return v.Setting == command.RetryFor }
-	if slices.ContainsFunc(c.valuesWithin(source), isRetryFor) && c.changes(command.RetrySettings...) {
+	isLimit := func(v command.PolicyValue) bool { return v.Setting == command.MaxFailures }
+	fillsTime := !slices.ContainsFunc(c.new, isLimit) || slices.ContainsFunc(c.valuesWithin(source), isRetryFor)
+	if fillsTime && c.changes(command.RetrySettings...) {
 		return true // the delays decide how many attempts fill the time
 	}
 	return c.changes(command.MaxFailures, command.RetryFor, command.SettleTimeout, command.DeadLetterAddress)

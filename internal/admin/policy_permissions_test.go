@@ -54,6 +54,17 @@ func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
 			[]command.Grant{manager, all("DLQ.*.eu")},
 			nil, "sales.#", "max-failures=1", exposes, exposes,
 		},
+		{
+			"a delay that fills the hour with two attempts",
+			[]command.Grant{manager, all("DLQ.#")},
+			nil, "sales.#", "redelivery-delay=3600000", exposes, exposes,
+		},
+		{
+			"a delay beside a fixed number of attempts",
+			[]command.Grant{manager, all("DLQ.#")},
+			map[string]string{"sales.#": "max-failures=5"},
+			"sales.#", "max-failures=5 redelivery-delay=3600000", ok, ok,
+		},
 		{"a limit that moves nothing", []command.Grant{manager, all("DLQ.#")}, nil, "sales.#", "max-messages=1", ok, ok},
 	} {
 		for level, want := range map[uint32]string{command.Level2: tc.level2, command.Level3: tc.level3} {
