@@ -21,7 +21,7 @@ Every member must already run the new version.
 
 Until you finalize, the nodes behave like the previous version and can be downgraded one by one.
 Afterwards they cannot: the previous version refuses the data directory. If existing queues get new
-defaults, the command says so first, and asks on a terminal.
+defaults, or policies get another meaning, the command says so first, and asks on a terminal.
 
 If the cluster is already at the highest level, the command reports that and changes nothing.`, finalize))
 }
@@ -41,9 +41,34 @@ const newDefaults = `Finalizing gives all queues and topics new defaults, also e
 - A JMSXUserID that is not the sender's own is replaced.
 `
 
+// newRetries says what changes for policies at the level of command.SettingsKeepSafeRetries.
+const newRetries = `Finalizing changes what max-failures and redelivery-delay mean without retry-for.
+Either one alone now keeps the default's pauses or its hour. A group or an exclusive queue always
+waits for a retry, and a message that expires after a pause becomes a dead letter.
+`
+
+// changesOfFinalize returns what changes for existing queues and policies, or "" if nothing does.
+func changesOfFinalize(c *call) (text string) {
+	level := diagnose.LevelOf(c.Context(), c.api)
+	if !command.DefaultBackOff.In(level) {
+		text = newDefaults
+	}
+	if command.SettingsKeepSafeRetries.In(level) {
+		return text
+	}
+	policies, err := list(c, adminapi.ListPolicies())
+	if err != nil { // finalizing needs no permission to view
+		return fmt.Sprintf("%s%sThe policies cannot be named: %v\n", text, newRetries, err)
+	}
+	if changes := diagnose.RetryChanges(policies); len(changes) > 0 {
+		text += newRetries + strings.Join(changes, "")
+	}
+	return text
+}
+
 func finalize(c *call) error {
-	if level := diagnose.LevelOf(c.Context(), c.api); !command.DefaultBackOff.In(level) {
-		c.PrintErr(newDefaults)
+	if changes := changesOfFinalize(c); changes != "" {
+		c.PrintErr(changes)
 		if err := c.confirm("Finalize the upgrade?"); err != nil {
 			return err
 		}

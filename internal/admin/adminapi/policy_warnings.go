@@ -2,8 +2,6 @@ package adminapi
 
 import (
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 
@@ -31,11 +29,11 @@ func PatternWarnings(text string) []string {
 	return []string{fmt.Sprintf("the pattern %q %s", text, why)}
 }
 
-// RetryWarnings returns a sentence if changed has many attempts without a pause, and one for each policy whose settings
-// override a retry-for. Of those, it reports only the cases in which changed has that retry-for, or those settings.
-// others lists the stored policies, and may have an earlier version of changed.
+// RetryWarnings returns a sentence for each policy whose settings override a retry-for. It reports only the cases in
+// which changed has that retry-for, or those settings. others lists the stored policies, and may have an earlier
+// version of changed.
 func RetryWarnings(changed Policy, others []Policy) []string {
-	warnings := append(withoutPause(changed, others), overridesOf(changed, changed)...)
+	warnings := overridesOf(changed, changed)
 	for _, other := range others {
 		if other.Pattern != changed.Pattern {
 			warnings = append(warnings, overridesOf(changed, other)...)
@@ -43,22 +41,6 @@ func RetryWarnings(changed Policy, others []Policy) []string {
 		}
 	}
 	return warnings
-}
-
-// withoutPause returns a sentence if changed asks for more than ten attempts, and no policy puts a pause between them.
-// Such a queue gives up sooner than one without a setting.
-func withoutPause(changed Policy, others []Policy) []string {
-	attempts, _ := strconv.ParseFloat(fmt.Sprint(changed.Settings[command.MaxFailures.Info().Name]), 64)
-	pauses := func(p Policy) bool {
-		return p.Settings[command.RetryFor.Info().Name] != nil || p.Settings[command.RedeliveryDelay.Info().Name] != nil
-	}
-	if attempts <= 10 || pauses(changed) || slices.ContainsFunc(others, func(p Policy) bool {
-		return p.Pattern != changed.Pattern && pattern.Overlaps(changed.Pattern, p.Pattern) && pauses(p)
-	}) {
-		return nil
-	}
-	return []string{fmt.Sprintf("the policy %q sets max-failures alone, so its attempts have no pause between them; "+
-		"to outlast an outage, set retry-for instead", changed.Pattern)}
 }
 
 // overridesOf returns a sentence if settings of specific win over what the retry-for of general supplies.

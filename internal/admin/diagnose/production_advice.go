@@ -74,7 +74,8 @@ func queueAdvice(ctx context.Context, from adminapi.Source) (advice []string, _ 
 		advice = append(advice, "a backlog in "+someOf(unlimited)+" can fill the cluster: set max-bytes in a policy")
 	}
 	if hasty = slices.DeleteFunc(hasty, isDead); len(hasty) > 0 {
-		cure := "remove max-failures from its policies (oncemq policy test names them), for an hour of retries"
+		cure := "remove max-failures and redelivery-delay from its policies (oncemq policy test names them), " +
+			"for an hour of retries"
 		advice = append(advice, "a failing message in "+someOf(hasty)+" is retried without a pause: "+
 			cure+attention.AfterUpgrade(level, command.DefaultBackOff))
 	}
