@@ -9,7 +9,7 @@ import (
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-// In these scenarios, a worker with two handlers meets one customer's trouble, in a queue without a policy.
+// In these scenarios, a worker with two handlers meets one customer's trouble, and no setting helps it.
 
 // orderFor sends n orders of a customer.
 func (r *run) orderFor(customer, n int) {
@@ -44,8 +44,20 @@ func sharesGroups(r *run) {
 	w.next(hanging.order + 1).succeed()
 }
 
-// passesWaitingMessages has more failing messages than handlers, with a group and without.
-func passesWaitingMessages(r *run) {
+func passesWaitingMessages(r *run) { r.passMessages("no-such-column", "retry", "no-such-column") }
+
+// passesRefusedCommits has errors that come so late that the broker has already returned the message.
+func passesRefusedCommits(r *run) {
+	full := r.out + "_full"
+	r.policy(full, settings{"max-messages": 1, "when-full": "refuse"})
+	sender, err := r.session.Sender(r.Context(), full)
+	r.check(err)
+	r.check(sender.Send(r.Context(), oncemq.NewText("first")))
+	r.passMessages(full, "post", full, "second")
+}
+
+// passMessages fails more messages than there are handlers, with a group and without. Their error contains text.
+func (r *run) passMessages(text string, step ...any) {
 	const failing, healthy, mostTries = 6, 10, 20
 	for customer := range failing / 2 {
 		r.orderFor(customer, 1)
@@ -54,7 +66,8 @@ func passesWaitingMessages(r *run) {
 	r.orderFor(0, 1)
 	follower := r.sent
 	r.orderFor(failing, healthy)
-	w := r.startPair()
+	r.shuffled = true
+	w := r.start("workers=2") // with max-failures=1, so that a counted failure shows
 	tries := map[int]int{}
 	for done := 0; done < healthy; {
 		switch a := w.take(); {
@@ -63,16 +76,22 @@ func passesWaitingMessages(r *run) {
 		case a.order > follower:
 			a.succeed()
 			done++
-		case tries[a.order] == mostTries || a.failures > 0:
-			r.Fatalf("order %d has %d failures in %d tries; %d others are done", a.order, a.failures, tries[a.order], done)
+		case tries[a.order] == mostTries:
+			r.Fatalf("after %d tries of order %d, only %d others are done", mostTries, a.order, done)
 		default:
 			tries[a.order]++
-			a.fail("retry", "no-such-column")
+			a.fail(step...)
+			a.do("return")
 		}
 	}
-	if why := cluster.CLI(r, r.site.Nodes[0].Admin, "", "queue", "why", r.in); !strings.Contains(why, "no-such-column") {
-		r.Errorf("why does not name the error:\n%s", why)
-	}
+	w.await("why names the error", func() bool {
+		for len(w.waiting) > 0 {
+			a := w.take()
+			a.fail(step...)
+			a.do("return")
+		}
+		return strings.Contains(cluster.CLI(r, r.site.Nodes[0].Admin, "", "queue", "why", r.in), text)
+	})
 }
 
 // slowsDownInAnOutage has no upper limits of time, which a busy machine could exceed.

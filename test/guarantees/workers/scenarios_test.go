@@ -101,7 +101,7 @@ var scenarios = []scenario{
 		promise: "A send after the handler has returned fails, and joins no transaction.",
 	},
 
-	// One customer's trouble, with two handlers and no policy
+	// One customer's trouble, with two handlers
 	{
 		name: "shared-groups", play: sharesGroups, needs: handlerPool, rank: essential,
 		promise: "A handler that hangs holds up only its own group.",
@@ -109,6 +109,10 @@ var scenarios = []scenario{
 	{
 		name: "waiting-messages", play: passesWaitingMessages, needs: handlerPool, rank: essential,
 		promise: "A message that is retried later waits in the broker, with its group, and `why` has its error.",
+	},
+	{
+		name: "waiting-commits", play: passesRefusedCommits, needs: handlerPool,
+		promise: "So does one whose commit a full queue refuses.",
 	},
 	{
 		name: "outage", play: slowsDownInAnOutage, needs: handlerPool,
