@@ -3,6 +3,7 @@ package oncemq
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"sync"
@@ -79,6 +80,9 @@ func (r *retries) noteError(d *Delivery, err error, waitsInBroker bool) {
 		attempts = int(d.Attempt())
 	}
 	due := now.Add(cmp.Or(namedDelay(err), backoff(attempts, r.limit)))
+	if refused, ok := errors.AsType[*TxError](err); ok && refused.Err != nil {
+		err = refused.Err // the transaction's ID would crowd the cause out of the summary
+	}
 	r.pending[key] = retry{due: due, attempts: attempts, reason: summary(err)}
 }
 

@@ -37,11 +37,10 @@ func (s *Service[Tx]) Health(ctx context.Context) (h Health) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	h.HandlersHang = l.isStarted && slices.ContainsFunc(l.handlers, (*handler).allHang)
+	allHang := func(h *handler) bool { return h.hanging.Load() >= int64(h.workers) }
+	h.HandlersHang = l.isStarted && slices.ContainsFunc(l.handlers, allHang)
 	return h
 }
-
-func (h *handler) allHang() bool { return h.hanging.Load() >= int64(h.workers) }
 
 // These pass all of a server's checks for an insert, and MySQL's for the lock of a group.
 const (
