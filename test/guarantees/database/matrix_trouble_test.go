@@ -11,21 +11,25 @@ import (
 
 // These rows are about one customer's trouble, and about handlers that hang.
 func init() {
-	add := func(name string, play func(c *matrixCell, instances int)) {
+	add := func(name string, isFast bool, play func(c *matrixCell, instances int)) {
 		matrixRows = append(matrixRows,
-			matrixRow{name: name, play: func(c *matrixCell) { play(c, 1) }, lack: needsSerialColumn, isFast: true},
-			matrixRow{name: name + "-of-three", play: func(c *matrixCell) { play(c, 3) }, lack: needsSerialColumn},
+			matrixRow{name: name, play: func(c *matrixCell) { play(c, 1) }, lack: needsNoOtherPool, isFast: isFast},
+			matrixRow{name: name + "-of-three", play: func(c *matrixCell) { play(c, 3) }, lack: needsNoOtherPool},
 		)
 	}
-	add("hanging-call", passesAHangingCall)
-	add("missing-column", passesAMissingColumn)
-	add("failing-bank", passesAFailingBank)
-	add("busy-groups", passesBusyGroups)
+	add("hanging-call", true, passesAHangingCall)
+	add("missing-column", true, passesAMissingColumn)
+	add("failing-bank", false, passesAFailingBank)
+	add("busy-groups", false, passesBusyGroups)
 	matrixRows = append(matrixRows,
 		matrixRow{name: "limit-takes-away", play: losesItsMessagesAtTheLimit, lack: needsServer, isFast: true},
 		matrixRow{name: "limit-counts", play: countsAHangingHandler},
 		matrixRow{name: "limit-spares-commit", play: commitsBeyondTheLimit, lack: needsDeferredTriggers},
 	)
+}
+
+func needsNoOtherPool(w matrixWay) string {
+	return lackIf(w.database != "postgres" || !w.isURL, "Neither the pool nor the database decides which message is next.")
 }
 
 // order is a script in a group, or in none.
