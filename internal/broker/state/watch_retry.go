@@ -166,7 +166,7 @@ type GroupsInfo struct {
 	// Halted is true if messages wait in a subscription in which a sticky group waits for a retry, or that is exclusive
 	// and does so as a whole.
 	Halted bool
-	// Sticky is true if messages wait in a subscription where a consumer is idle while another one owns groups.
+	// Sticky is true if messages wait in a subscription where a consumer is idle while another one keeps its groups.
 	Sticky bool
 	// AtMemoryLimit is true if a subscription delivers only retries, because too many of its groups wait.
 	AtMemoryLimit bool
@@ -204,7 +204,7 @@ func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
 	var idle, busy bool
 	for _, l := range s.links {
 		idle = idle || (l.ready() && l.filter == nil)
-		busy = busy || (!l.ready() && l.groupsOwned > 0)
+		busy = busy || (!l.ready() && l.groupsOwned > 0 && !l.isWorker())
 	}
 	info.Serial = info.Serial || (isSerial && s.groups.locked > 0)
 	info.Sticky = info.Sticky || (idle && busy && !v.policies.exclusive(s))

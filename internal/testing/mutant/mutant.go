@@ -25,4 +25,5 @@ const (
 	bySends                          // the tests in package state of what becomes of a send
 	byOwners                         // the tests of a subscription's owner in package state
 	bySchedules                      // the simulator's runs with schedules
+	byCustomers                      // the simulator's runs with a customer in trouble
 )

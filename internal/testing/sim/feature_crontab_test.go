@@ -23,18 +23,21 @@ func TestSchedulesAccountForEachDueTime(t *testing.T) {
 		"schedule blocked: "+cronFull, "schedule blocked: "+cronUnread, "schedule blocked: "+cronOwned)
 }
 
-func TestSchedulesFindMutants(t *testing.T) {
+func TestSchedulesFindMutants(t *testing.T) { findMutants(t, mutant.Schedules(), runWithSchedules) }
+
+// findMutants checks that each mutant makes one of the first 100 seeds fail.
+func findMutants(t *testing.T, mutants []mutant.Mutant, run func(seed uint64) *Result) {
 	if !mutant.Enabled {
 		t.Skip("only in make test-mutants-scripted")
 	}
 	defer mutant.Set("")
-	for _, m := range mutant.Schedules() {
+	for _, m := range mutants {
 		t.Run(string(m), func(t *testing.T) {
 			if !mutant.Set(m) {
 				t.Fatal("it is not defined")
 			}
 			for seed := range uint64(100) {
-				if found := runWithSchedules(seed).Violations; len(found) > 0 {
+				if found := run(seed).Violations; len(found) > 0 {
 					t.Logf("seed %d: %.150s", seed, found[0])
 					return
 				}

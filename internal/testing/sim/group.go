@@ -56,6 +56,7 @@ func (w *workload) startRivals(queue string) {
 	for i := range 3 {
 		c := w.newConsumer(fmt.Sprint(queue, i), queue, 1_000)
 		c.bad, c.mustFail = queue == serial, outage
+		c.handlers = int(w.cfg.Seed>>(2*i+3)) % 3 // workers and other consumers read one queue
 		w.jobs = append(w.jobs, c)
 		if i == 2 {
 			break

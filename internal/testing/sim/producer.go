@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -77,7 +78,9 @@ type producer struct {
 	open  int
 	left  int // messages still to send
 
-	padding int // for its next messages
+	padding int      // for its next messages
+	groups  []string // if set, those of its messages, in order
+	stored  func()   // if set, it is called for each message that is confirmed
 }
 
 func (w *workload) newProducer(name, queue string, messages int) *producer {
@@ -110,6 +113,9 @@ func (p *producer) send() {
 	m.producer = p.a.name
 	m.n = p.n
 	m.padding = p.padding
+	if p.groups != nil {
+		m.group = p.groups[p.n-1]
+	}
 	m.begun = true
 	x := p.snd.Send(m.payload())
 	p.open++
@@ -122,6 +128,9 @@ func (p *producer) send() {
 		case err == nil:
 			m.sent = done
 			p.w.checker.known(m)
+			if p.stored != nil {
+				p.stored()
+			}
 		case x.CanResend() || errors.As(err, &refused) && !errors.Is(err, client.ErrUnknown):
 			p.w.logf("%s: %s is not stored: %v", p.a.name, m.id, err)
 			p.w.count("send refused")
@@ -149,6 +158,11 @@ type consumer struct {
 	color string         // the color that it selects, or "" for all
 	stays bool           // it keeps consuming while the run winds down
 
+	handlers int // of the worker that it belongs to, or 0
+	prefetch int // 0 lets the seed choose
+
+	// hangs, if set, reports whether the consumer never settles a message.
+	hangs func(m *message) bool
 	// mustFail, if set, reports whether the message that is about to be settled fails.
 	mustFail func(m *message) bool
 	// handle, if set, is called before a delivery is settled.
@@ -161,8 +175,10 @@ type consumer struct {
 func (w *workload) newConsumer(name, queue string, messages int) *consumer {
 	c := &consumer{queue: queue, left: messages, last: map[string]int{}, bad: w.chance(40)}
 	c.goClient = w.newGoClient(name, false, func() {
-		prefetch := []int{1, 2, 10, 100}[w.rng.IntN(4)]
-		c.r = c.s.Receive(client.Source{Address: queue, Selector: selectorOf(c.color), Prefetch: prefetch})
+		prefetch := cmp.Or(c.prefetch, []int{1, 2, 10, 100}[w.rng.IntN(4)])
+		c.r = c.s.Receive(client.Source{
+			Address: queue, Selector: selectorOf(c.color), Prefetch: prefetch, Handlers: c.handlers,
+		})
 		c.k.available[c.r] = c.take
 		c.take()
 	})
@@ -187,6 +203,9 @@ func (c *consumer) take() {
 	c.w.checker.inOrder(c.last, m, d.Attempt(), c.a.name)
 	c.left--
 	c.open++
+	if c.hangs != nil && c.hangs(m) {
+		return
+	}
 	if c.away {
 		c.away = false
 		c.w.goAway(c.a)

@@ -30,6 +30,8 @@ type Config struct {
 	History bool
 	// Schedules adds schedules, and makes the faults last for minutes.
 	Schedules bool
+	// Customers adds workers, and a customer who is busy, fails or hangs.
+	Customers bool
 	// Stress adds steady traffic and a situation that random faults seldom produce. Nodes must be 0.
 	Stress Stress
 	// Skip leaves out the faults with these numbers, counted in the order of planning. The shrinker sets it.
@@ -103,6 +105,7 @@ func Run(cfg Config) (r *Result) {
 	w.startHistory()
 	w.startSchedules()
 	w.startJobs()
+	w.workload.startCustomers()
 	w.injector.planFaults()
 	w.injector.planDrill()
 	w.injector.planBallast()

@@ -1,0 +1,18 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/oncemq/oncemq/internal/testing/mutant"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+)
+
+func runWithCustomers(seed uint64) *Result { return Run(Config{Seed: seed, Customers: true, Jobs: 1}) }
+
+func TestOneCustomersTroubleHoldsUpNoOther(t *testing.T) {
+	t.Parallel()
+	runSeeds(t, firstSeeds(testkit.ByForm(24, 400)), runWithCustomers, "quiet customers pass a busy one",
+		"customers pass the first retries", "customer served beside a hanging call", "retry after a default back-off")
+}
+
+func TestCustomersFindMutants(t *testing.T) { findMutants(t, mutant.Customers(), runWithCustomers) }
