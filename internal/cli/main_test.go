@@ -6,6 +6,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // each command line builds the tree of commands anew
+	debug.SetGCPercent(400) // each command line builds the tree of commands again
 	m.Run()
 }

@@ -10,7 +10,7 @@ import (
 // message, so it is far above what a busy machine needs. No test asserts that something happens within it.
 const Patience = 2 * time.Minute
 
-// Long reports whether tests run in their long form, which adds slow tests, client releases and servers.
+// Long reports whether tests run in their long form, which adds repeats, client releases and servers.
 // The parts of "make long" select it by setting ONCEMQ_LONG.
 func Long() bool { return os.Getenv("ONCEMQ_LONG") != "" }
 

@@ -1,5 +1,5 @@
 // Package testkit holds what the tests of all packages share: a check for errors, the choice between the fast and the
-// long form, and how long to wait. The packages below it inject faults and find leaks.
+// long form, and how long to wait. The packages beside it inject faults and find leaks.
 package testkit
 
 import "testing"
