@@ -180,11 +180,11 @@ var Settings = []SettingInfo{
 	},
 	{
 		Setting: MaxFailures, Name: "max-failures", Level: Level1, Max: 1 << 31,
-		Doc: "failed attempts before a message is dead-lettered, instead of an hour of retries; 0 means never",
+		Doc: "failed attempts before a message is dead-lettered; alone, those after the tenth pause; 0 means never",
 	},
 	{
 		Setting: RedeliveryDelay, Name: "redelivery-delay", Level: Level1, Unit: UnitMilliseconds, Max: maxDelay,
-		Doc: "ms to wait after a failed attempt, instead of an hour of retries; max-failures then defaults to 10",
+		Doc: "ms to wait after each failed attempt; without max-failures, the attempts fill an hour",
 	},
 	{
 		Setting: RedeliveryMultiplier, Name: "redelivery-multiplier", Level: Level1, Kind: SettingFactor, Max: 100_00,
@@ -275,7 +275,7 @@ var Settings = []SettingInfo{
 	{
 		Setting: Groups, Name: "groups", Level: Level9, Kind: SettingChoice, Max: 1,
 		Choices: []string{"sticky", "serial"},
-		Doc:     "a group stays with one consumer (sticky), or has one message out at a time, with any consumer (serial)",
+		Doc:     "a group stays with a consumer unless that is our worker (sticky), or has one message out (serial)",
 	},
 	{
 		Setting: RetryFor, Name: "retry-for", Level: Level9, Unit: UnitMilliseconds, Min: 1000, Max: maxDelay,
