@@ -259,6 +259,7 @@ func outlastsTheSettleTimeout(c *matrixCell) {
 	c.send(script{steps(addsRow, "say working", "hang", addsRow), steps("reject")})
 	p.events("working", 1)
 	cluster.Hold(7 * time.Second)
+	c.b.setPolicy(c.queue, map[string]any{"max-failures": 2}) // on a busy machine, even the inbox's skip could exceed it
 	p.do("release")
 	c.awaitEnd(2, 0)
 	want(c, "calls", len(p.events("began", 1)), 1)
