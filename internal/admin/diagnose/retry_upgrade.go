@@ -35,8 +35,9 @@ func RetryChanges(policies []adminapi.Policy) (changes []string) {
 		for name, value := range settings {
 			origins = append(origins, adminapi.Origin{Setting: name, Value: value})
 		}
-		before, _ := ScheduleAt(command.Level11, origins) // the cluster has accepted these settings
-		after, _ := ScheduleAt(command.Level12, origins)
+		level := command.SettingsKeepSafeRetries.Level()
+		before, _ := ScheduleAt(level-1, origins) // the cluster has accepted these settings
+		after, _ := ScheduleAt(level, origins)
 		if len(after.Delays) == 0 {
 			continue
 		}
