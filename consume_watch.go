@@ -63,8 +63,10 @@ type watch struct {
 	// overdue is how long it has gone on since its time was up.
 	overdue time.Duration
 	hangs   bool
-	// isToBlame is set if it hangs, unless it waits for a service's database. Other workers read it.
-	isToBlame atomic.Bool
+	// blameFrom is the time since began from which a redelivery counts a failure, or 0 if none does. Each one that
+	// counts moves it blameEvery ahead. Other workers use both.
+	blameFrom  atomic.Int64
+	blameEvery time.Duration
 }
 
 func newWatch(c *Client, j *job, report func(*Delivery, error), onHang func()) *watch {
@@ -243,7 +245,10 @@ func (x *watch) revoke(cause error) {
 // takeAway enforces a service's time limit. It also closes the receiver, which could otherwise keep an exclusive queue
 // or, below feature level 12, its groups.
 func (x *watch) takeAway(cause error) {
-	x.isToBlame.Store(!IsRetryLater(cause)) // first, because another worker may get the message at once
+	if !IsRetryLater(cause) {
+		x.blameEvery = time.Since(x.began)
+		x.blameFrom.Store(int64(2 * x.blameEvery))
+	}
 	x.revoke(cause)
 	x.c.d.do(x.j.d.r.inner.Close)
 	x.j.hasClosedReceiver = true
@@ -261,9 +266,20 @@ func (x *watch) checkHanging() {
 		x.overdue += x.interval
 	}
 	if x.overdue >= hangsAfter && !x.j.hasClosedReceiver {
-		x.isToBlame.Store(true)
+		x.blameFrom.Store(int64(elapsed))
 		x.noteHanging()
 	}
+}
+
+// takesBlame reports whether a redelivery of the message counts a failure. In a service, one does for each further time
+// limit that the handler outlasts. Otherwise a single slow call would use up all attempts that have no pause.
+func (x *watch) takesBlame() bool {
+	from, elapsed := x.blameFrom.Load(), time.Since(x.began)
+	if from == 0 || int64(elapsed) < from {
+		return false
+	}
+	x.blameFrom.Store(int64(elapsed + x.blameEvery))
+	return true
 }
 
 func (x *watch) noteHanging() {

@@ -158,7 +158,7 @@ func (w *worker) earlierHandler(d *Delivery) *watch {
 // leaveTo returns d to its queue, because a message that hangs every handler would otherwise take them all. That counts
 // a failure only if the earlier handler is to blame. One that has lost its message in a failover may be healthy.
 func (w *worker) leaveTo(ctx context.Context, earlier *watch, d *Delivery) {
-	if !earlier.isToBlame.Load() {
+	if !earlier.takesBlame() {
 		w.delay(ctx, d, recheckAfter, summary(errStillHandled))
 		return
 	}

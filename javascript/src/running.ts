@@ -14,8 +14,12 @@ const HANGS_AFTER_MS = 2000;
 export interface Call {
   /** Whether it has outlasted the settle-timeout, or a service's limit. One that has met a failover may be healthy. */
   hangs: boolean;
-  /** Whether each redelivery counts a failure. None does if the handler has waited for its database. */
-  isToBlame: boolean;
+  /**
+   * Returns whether a redelivery counts a failure. None does if the handler has waited for its database. In a service,
+   * one does for each further time limit that the handler outlasts. Otherwise a single slow call would use up all
+   * attempts that have no pause.
+   */
+  takesBlame(): boolean;
   /** Notes that the node or a service has taken its message away. */
   timeIsUp(): void;
   /** Notes that it has returned. */
@@ -46,11 +50,15 @@ export class Running {
   begin(delivery: Delivery, tx: Work, onHang: () => void): Call {
     const key = keyOf(delivery);
     const { settleTimeout, source: { address } } = delivery.receiver;
+    const began = performance.now();
     let timer: NodeJS.Timeout | undefined;
+    let blameFrom = Infinity;
+    let blameEvery = 0;
     const noteHanging = () => {
       if (call.hangs || tx.commitsElsewhere) return;
       call.hangs = true;
-      call.isToBlame = !isBlameless(tx.reported);
+      if (tx.reported) blameEvery = performance.now() - began;
+      if (!isBlameless(tx.reported)) blameFrom = performance.now() + blameEvery;
       onHang();
       const text = `${address}: all handlers hang (${this.concurrency}), so no message is handled until one returns`;
       if (this.allHang) this.report(new OncemQError(text));
@@ -61,7 +69,11 @@ export class Running {
     };
     const call = {
       hangs: false,
-      isToBlame: false,
+      takesBlame: () => {
+        if (performance.now() < blameFrom) return false;
+        blameFrom = performance.now() + blameEvery;
+        return true;
+      },
       timeIsUp: () => hangIn(HANGS_AFTER_MS),
       end: () => {
         clearTimeout(timer);

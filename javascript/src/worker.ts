@@ -137,7 +137,7 @@ export class Worker {
     const replyTo = typeof message.replyTo === "string" ? message.replyTo : "";
     if (replyTo && this.#callers.has(replyTo)) return this.#leaveCaller(delivery, replyTo);
     const earlier = this.task.running.find(delivery);
-    if (earlier?.isToBlame) {
+    if (earlier?.takesBlame()) {
       const failure = new Error(STILL_HANDLED);
       receiver.giveBack(headers, failure);
       return this.#report(failure);

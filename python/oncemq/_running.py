@@ -33,6 +33,7 @@ class Call:
         """A service's function that returns an error once the handler must give up its message."""
         self.taken_for: Exception | None = None
         """That error, once the message has been taken away."""
+        self._periods = 1  # the time limits for which a failure has been counted
         self.reported = False
         self.ask_ahead = ask_ahead
         """For a handler that has only an inbox's commit left."""
@@ -41,9 +42,17 @@ class Call:
         """Return whether it has outlasted its time. One that has only met a failover may be healthy."""
         return time.monotonic() > self.time_up + _HANGS_AFTER
 
-    def is_to_blame(self) -> bool:
-        """Return whether each redelivery counts a failure. None does if the handler has waited for its database."""
-        return self.hangs() and not isinstance(self.taken_for, RetryLater)
+    def takes_blame(self) -> bool:
+        """Return whether a redelivery counts a failure. None does if the handler has waited for its database.
+
+        In a service, one does for each further time limit that the handler outlasts. Otherwise a single slow call would
+        use up all attempts that have no pause.
+        """
+        if not self.hangs() or isinstance(self.taken_for, RetryLater):
+            return False
+        period = self.time_up + _HANGS_AFTER - self.subject.arrived
+        counted, self._periods = self._periods, int((time.monotonic() - self.subject.arrived) / period)
+        return not self.has_own_limit or self._periods > counted
 
 
 class Running:

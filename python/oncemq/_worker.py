@@ -150,7 +150,7 @@ class Worker:
     async def _leave_if_early(self, tx: TransactionCore, subject: Received) -> bool:
         """Return a message that is not due, or whose earlier handler still runs. Return whether it did."""
         earlier = self._running.calls.get(subject.key)
-        if earlier and earlier.is_to_blame():
+        if earlier and earlier.takes_blame():
             await self._give_back(tx, Failure(STILL_HANDLED))
             log.warning("consuming %r: %s", self._source.address, STILL_HANDLED)
             return True

@@ -24,6 +24,7 @@ func init() {
 	matrixRows = append(matrixRows,
 		matrixRow{name: "limit-takes-away", play: losesItsMessagesAtTheLimit, lack: needsServer, isFast: true},
 		matrixRow{name: "limit-counts", play: countsAHangingHandler},
+		matrixRow{name: "limit-counts-once", play: outlivesOneSlowCall, lack: needsServer, isFast: true},
 		matrixRow{name: "limit-spares-commit", play: commitsBeyondTheLimit, lack: needsDeferredTriggers},
 	)
 }
@@ -195,6 +196,19 @@ func countsAHangingHandler(c *matrixCell) {
 	c.awaitEnd(0, 1)
 	c.wantUnlocked()
 	want(c, "all handlers hang", p.do("health").HandlersHang, false)
+}
+
+// The message keeps coming to the instance whose handler still runs. That must not use up its attempts.
+func outlivesOneSlowCall(c *matrixCell) {
+	c.b.setPolicy(c.queue, map[string]any{"max-failures": 8})
+	p := c.startProbe(probeConfig{Timeout: 3, Concurrency: 2})
+	c.send(script{steps(addsRow, "hang"), steps(addsRow)})
+	c.await("it has come again and again", func() bool {
+		q := c.b.state(c.queue)
+		return q.Redelivered > 12 || q.Redelivered > 0 && q.Depth == 0
+	})
+	p.do("release")
+	c.awaitEnd(1, 0)
 }
 
 func commitsBeyondTheLimit(c *matrixCell) {
