@@ -84,6 +84,7 @@ type groups struct {
 	// passed holds, by group, the messages that a link's selector matched while another link had the group, or while
 	// they were behind a due retry.
 	passed map[uint32]seqnum.Spans
+	turns  *turns // nil unless workers read a backlog
 }
 
 // maxGroups is how many groups a subscription remembers. Above that, it forgets the group with the oldest
@@ -266,7 +267,7 @@ func (bl *backlog) assignGroup(s *subscription, g *group, l *link) {
 // A delivery that was put on hold stays in its group until endHold.
 func (bl *backlog) leaveGroup(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
-	if d.flags&deliveryGrouped == 0 || d.wasHeld {
+	if d.flags&deliveryGrouped == 0 || d.wasHeld() {
 		return
 	}
 	d.flags &^= deliveryGrouped

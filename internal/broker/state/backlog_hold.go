@@ -12,7 +12,8 @@ package state
 func (bl *backlog) hold(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
 	msg := bl.store.messages.At(d.message)
-	d.wasHeld, d.retry, d.timed = true, false, false
+	d.flags |= deliveryHeld
+	d.retry, d.timed = false, false
 	bl.deliveries.setPhase(s, di, phaseOnHold)
 	bl.lockGroup(s, di)
 	bl.deliveries.mark(di)
@@ -37,10 +38,10 @@ func (bl *backlog) release(s *subscription, di uint32) {
 // it leave its group and its phase.
 func (bl *backlog) endHold(s *subscription, di uint32) {
 	d := bl.deliveries.records.At(di)
-	if !d.wasHeld {
+	if !d.wasHeld() {
 		return
 	}
-	d.wasHeld = false
+	d.flags &^= deliveryHeld
 	if !s.unreachable() {
 		bl.noteHoldUp(s, d, 0)
 		bl.store.rearm(d.message)

@@ -73,8 +73,8 @@ func (bl *backlog) addPriority(s *subscription, at int, first uint64) {
 	if s.groups != nil {
 		s.groups.scan = slices.Insert(s.groups.scan, at, first)
 	}
-	if s.turns != nil {
-		s.turns.priorities = slices.Insert(s.turns.priorities, at, sortedAhead{})
+	if t := s.turns(); t != nil {
+		t.priorities = slices.Insert(t.priorities, at, sortedAhead{})
 	}
 	for _, l := range s.filtered {
 		l.filter.scan = slices.Insert(l.filter.scan, at, first)

@@ -82,12 +82,20 @@ func (x *sortedAhead) hasAtLeast(id uint32, n int) bool {
 	return false
 }
 
-// sortedAheadOf returns the set that covers the message seq, or nil if s has not looked that far.
-func (s *subscription) sortedAheadOf(seq uint64) *sortedAhead {
-	if s.turns == nil {
+// turns returns the turns of s, or nil.
+func (s *subscription) turns() *turns {
+	if s.groups == nil {
 		return nil
 	}
-	if x := &s.turns.priorities[s.address.priorityIndex(seq)]; seq < x.end {
+	return s.groups.turns
+}
+
+// sortedAheadOf returns the set that covers the message seq, or nil if s has not looked that far.
+func (s *subscription) sortedAheadOf(seq uint64) *sortedAhead {
+	if s.turns() == nil {
+		return nil
+	}
+	if x := &s.turns().priorities[s.address.priorityIndex(seq)]; seq < x.end {
 		return x
 	}
 	return nil
@@ -126,7 +134,7 @@ func (bl *backlog) takeTurn(l *link, oldest uint64) (seq uint64, steps int) {
 	if code == 0 || !x.hasAtLeast(code>>1, bl.busyMessages) {
 		return oldest, 0
 	}
-	t := s.turns
+	t := s.turns()
 	bl.subscriptions.markPosition(s)
 	if t.roundNext = !t.roundNext; t.roundNext {
 		return oldest, 0
@@ -157,29 +165,29 @@ func (bl *backlog) noteDelivered(l *link) {
 	case !bl.takesTurns(l):
 	case s.waiting() == 0:
 		bl.subscriptions.dropTurns(s)
-	case s.turns != nil:
+	case s.turns() != nil:
 		bl.resumeLookAhead(s)
 	case s.waiting() >= uint64(bl.busyMessages):
-		s.turns = &turns{priorities: make([]sortedAhead, len(s.priorities))}
+		s.groups.turns = &turns{priorities: make([]sortedAhead, len(s.priorities))}
 		bl.resumeLookAhead(s)
 	}
 }
 
 func (bl *backlog) resumeLookAhead(s *subscription) {
-	s.turns.unfinished = true
+	s.turns().unfinished = true
 	bl.lookingAhead = insertSorted(bl.lookingAhead, s, (*subscription).Compare)
 }
 
 // lookAhead sorts further messages for about budget steps, which the subscriptions share.
 func (bl *backlog) lookAhead(budget int) {
-	isOver := func(s *subscription) bool { return s.turns == nil || !s.turns.unfinished }
+	isOver := func(s *subscription) bool { return s.turns() == nil || !s.turns().unfinished }
 	bl.lookingAhead = slices.DeleteFunc(bl.lookingAhead, isOver)
 	for at, s := range bl.lookingAhead {
 		if budget <= 0 {
 			break
 		}
 		share := takeShare(&budget, len(bl.lookingAhead)-at)
-		s.turns.unfinished = !bl.sortAhead(s, &share)
+		s.turns().unfinished = !bl.sortAhead(s, &share)
 		budget += share
 		bl.subscriptions.markPosition(s)
 	}
@@ -192,8 +200,8 @@ func (bl *backlog) sortAhead(s *subscription, budget *int) (done bool) {
 		return true
 	}
 	memory := bl.totals.capacity.budget / aheadShare
-	for at := range s.turns.priorities {
-		x := &s.turns.priorities[at]
+	for at := range s.turns().priorities {
+		x := &s.turns().priorities[at]
 		for x.messages.Len() < maxAhead && (memory == 0 || bl.totals.sortedAhead*sortedAheadCost < memory) {
 			seq := s.nextToSort(at, x.end)
 			if seq == s.address.nextSeq[at] {

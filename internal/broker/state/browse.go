@@ -359,7 +359,7 @@ func (v *View) browsed(s *subscription, seq uint64, mi uint32) command.Browsed {
 		b.Count = d.count
 		b.Held = d.link != 0
 		b.Delayed = d.phase.isSetAside()
-		if d.wasHeld {
+		if d.wasHeld() {
 			b.Expires = 0
 		}
 	}

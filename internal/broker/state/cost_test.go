@@ -38,6 +38,17 @@ func TestCountedMemoryCoversRealUse(t *testing.T) {
 			b.do(1, &command.ConnEnd{Conn: p.id})
 			b.tick(1)
 		}},
+		{"messages that take turns", func(b *testBroker) {
+			p := b.connect(1, "c")
+			p.receiver(1, "q", 0)
+			for i := range many / 1000 {
+				p.post("q", backlogOf(fmt.Sprint(i, "g"), 500, 2)...)
+			}
+			p.declare(1, command.SeveralHandlers, 1)
+			for b.m.Next().Job {
+				b.tick(1)
+			}
+		}},
 		{"dead letters", func(b *testBroker) {
 			p := b.connect(1, "c")
 			p.receiver(1, "q", many)

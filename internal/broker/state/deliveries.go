@@ -70,33 +70,34 @@ type delivery struct {
 	gen       uint32 // the subscription's purgeGen when it was returned or delayed
 	phase     phase
 	flags     uint8
-	timed     bool // at its last return, the consumer named the time of the next attempt
-	retry     bool // when it waits, it is a due retry, which shares time with first attempts (dispatcher_share.go)
+	timed     bool         // at its last return, the consumer named the time of the next attempt
+	retry     bool         // when it waits, it is a due retry, which shares time with first attempts (dispatcher_share.go)
+	death     pendingDeath // zero unless it is a dead letter that waits for disk space
 	// excused is true if its last return was a failure, or no act of its handler. Only monitoring reads it, and it is
 	// not stored.
 	excused bool
 	// calls counts the returns that were an act of its handler. Only monitoring reads it, and it is not stored.
 	calls uint16
-	death pendingDeath // zero unless it is a dead letter that waits for disk space
-	// wasHeld is true from when it is put on hold until it leaves. Once released, it is like any other except that it
-	// keeps its lock.
-	wasHeld bool
 }
 
 const (
-	deliverySeen    = 1 << iota // a client may have seen it, so first-acquirer is false
-	storedSkipped               // only on disk: phaseSkipped
-	storedSetAside              // only on disk: any phase that is set aside
-	deliveryDirty               // is in dirty.deliveries
-	deliveryStored              // has a key on disk
-	deliveryMarked              // temporary mark, which one command sets and clears again
-	deliveryGone                // removed in this entry; flush releases its slab index
-	deliveryGrouped             // counted in its message group's group.held
+	deliverySeen = 1 << iota // a client may have seen it, so first-acquirer is false
+	deliveryHeld             // see wasHeld
+	_
+	deliveryDirty   // is in dirty.deliveries
+	deliveryStored  // has a key on disk
+	deliveryMarked  // temporary mark, which one command sets and clears again
+	deliveryGone    // removed in this entry; flush releases its slab index
+	deliveryGrouped // counted in its message group's group.held
 )
+
+// wasHeld is true from when d is put on hold until it leaves. Once released, it is like any other except that it keeps
+// its lock.
+func (d *delivery) wasHeld() bool { return d.flags&deliveryHeld != 0 }
 
 // isFailing reports whether d belongs in retries.failing, unless it is purged.
 func (d *delivery) isFailing() bool {
-	return (d.failures > 0 || d.timed || d.retry || d.wasHeld) && d.death == 0
+	return (d.failures > 0 || d.timed || d.retry || d.wasHeld()) && d.death == 0
 }
 
 // purged reports whether a message has been purged from s, and is only waiting for the job to drop it.
@@ -113,7 +114,7 @@ func (dl *deliveryTable) purged(s *subscription, seq uint64, mi uint32) bool {
 // wasHeld reports whether a message is on hold in s, or has been.
 func (dl *deliveryTable) wasHeld(s *subscription, mi uint32) bool {
 	di := dl.of(s, mi)
-	return di != 0 && dl.records.At(di).wasHeld
+	return di != 0 && dl.records.At(di).wasHeld()
 }
 
 // expired reports whether a message has expired for s. Like a dead letter, one that was put on hold never does.

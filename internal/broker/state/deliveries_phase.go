@@ -102,7 +102,7 @@ func (dl *deliveryTable) list(s *subscription, seq uint64, d *delivery, excluded
 }
 
 func (dl *deliveryTable) listReturned(s *subscription, seq uint64, d *delivery) {
-	if d.wasHeld {
+	if d.wasHeld() {
 		s.retries.released.Add(seq)
 	}
 	switch {

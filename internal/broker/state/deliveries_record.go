@@ -52,8 +52,10 @@ func (dl *deliveryTable) flushDeliveries() {
 // storedFlags are the bits of delivery.flags that are written to disk.
 const storedFlags = deliverySeen | deliveryGrouped
 
-// The flags of a stored delivery record have the reason of its pending death in two bits, and delivery.timed in one.
+// The flags of a stored delivery record also have its phase, the reason of its pending death, and delivery.timed.
 const (
+	storedSkipped    = 1 << 1
+	storedSetAside   = 1 << 2
 	storedDeathShift = 4
 	storedDeathMask  = 3 << storedDeathShift
 	storedTimed      = 1 << 6
@@ -103,7 +105,7 @@ func (dl *deliveryTable) encode(dst []byte, di uint32) []byte {
 	field := uint64(e.n)
 	if d.phase == phaseOnHold {
 		field |= storedOnHold
-	} else if d.wasHeld {
+	} else if d.wasHeld() {
 		field |= storedReleased
 	}
 	if d.retry {
@@ -153,7 +155,9 @@ func readDeliveryRecord(s *subscription, v *varint.Reader) deliveryRecord {
 	}
 	field := v.Uint()
 	r.retry = field&storedRetry != 0
-	r.wasHeld = field&(storedOnHold|storedReleased) != 0
+	if field&(storedOnHold|storedReleased) != 0 {
+		r.flags |= deliveryHeld
+	}
 	if field&storedBegan != 0 {
 		r.began = uint32(v.Uint())
 	}

@@ -350,7 +350,7 @@ func (dp *dispatcher) announce(l *link, di uint32) {
 	dp.addresses.countDelivered(l.sub.address, e.FirstAcquirer)
 	e.Incarnation = l.sub.address.inc
 	e.Size = msg.size & sizeMask
-	if !d.wasHeld {
+	if !d.wasHeld() {
 		e.TTL = dp.store.remainingTTL(d.message)
 	}
 	if msg.size&flagOverlay != 0 || len(dp.deliveries.overlays) > 0 {

@@ -17,7 +17,7 @@ func (dp *dispatcher) mayHold(s *subscription, di uint32) bool {
 	d := dp.deliveries.records.At(di)
 	policyHolds := dp.policies.rulesOf(s.address).holdsFailed && !dp.addresses.isOwnDLQ(s.address) &&
 		dp.store.groupCode(d.message) != 0 && dp.deliveries.excluded[di].n == 0
-	return (policyHolds || d.wasHeld) && !s.unreachable()
+	return (policyHolds || d.wasHeld()) && !s.unreachable()
 }
 
 // giveUp makes a dead letter of a delivery that no link holds, or puts it on hold.
@@ -29,7 +29,7 @@ func (dp *dispatcher) giveUp(s *subscription, di uint32, reason, description str
 	d := dp.deliveries.records.At(di)
 	dp.entry.steps += 1 + dp.store.weightSteps(d.message)
 	description = cmp.Or(description, dp.deliveries.lastError(s, d.message), reason)
-	if !d.wasHeld {
+	if !d.wasHeld() {
 		// The death shows the hold in a trace, and hides the message's expiry from clients that would discard it.
 		head := msgcodec.SplitHead(dp.store.head(nil, d.message))
 		overlay := dp.deliveries.withDeath(s, d.message, &head, reasonMoved, forward.HeldAfter+description)

@@ -39,7 +39,7 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 			p("    link %x has handlers %d, and is one of %d workers", l.id, l.handlers, s.workers)
 		}
 	}
-	if t := s.turns; t != nil {
+	if t := s.turns(); t != nil {
 		p("    turns: last %x, round next %v, unfinished %v", t.last, t.roundNext, t.unfinished)
 		for _, x := range t.priorities {
 			p("    sorted up to %x: %x", x.end&seqnum.CounterMask, slices.Collect(x.messages.From(0)))
@@ -67,11 +67,11 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 
 // verifyTurns checks that s has sorted exactly the waiting messages that it has looked at.
 func (m *Machine) verifyTurns(s *subscription) error {
-	if s.turns == nil {
+	if s.turns() == nil {
 		return nil
 	}
-	if s.workers == 0 || s.turns.unfinished != slices.Contains(m.backlog.lookingAhead, s) {
-		return fmt.Errorf("turns for %d workers, unfinished %v", s.workers, s.turns.unfinished)
+	if s.workers == 0 || s.turns().unfinished != slices.Contains(m.backlog.lookingAhead, s) {
+		return fmt.Errorf("turns for %d workers, unfinished %v", s.workers, s.turns().unfinished)
 	}
 	var want, got []groupedMessage
 	for seq := range numbers(s.address) {
@@ -79,7 +79,7 @@ func (m *Machine) verifyTurns(s *subscription) error {
 			want = append(want, groupedMessage{seq, m.store.groupOf(s.address, seq) >> 1})
 		}
 	}
-	for _, x := range s.turns.priorities {
+	for _, x := range s.turns().priorities {
 		got = slices.AppendSeq(got, x.messages.From(0))
 	}
 	slices.SortFunc(want, groupedMessage.Compare)
@@ -134,10 +134,10 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		}
 		di, id := m.deliveries.of(s, mi), m.store.groupCode(mi)>>1
 		switch d := m.deliveries.records.At(di); {
-		case d.wasHeld && (d.flags&deliveryGrouped == 0 || gs.byID[id].owner != lockedGroup):
+		case d.wasHeld() && (d.flags&deliveryGrouped == 0 || gs.byID[id].owner != lockedGroup):
 			return fmt.Errorf("message %x was put on hold, and does not lock group %x", seq, id)
 		case d.link != 0 || d.flags&deliveryGrouped == 0:
-		case !d.phase.isSetAside() && !d.wasHeld:
+		case !d.phase.isSetAside() && !d.wasHeld():
 			return fmt.Errorf("message %x counts in group %x, and is neither held nor in back-off", seq, id)
 		case gs.byID[id].owner == lockedGroup:
 			count[id]++

@@ -368,7 +368,7 @@ func (m *Machine) dumpDelivery(p func(string, ...any), di uint32) {
 	if s := m.deliveries.subscriptionOf(d); d.isListed(s) || d.phase.isSetAside() || d.phase == phaseSkipped {
 		p("    phase %d", d.phase)
 	}
-	if d.wasHeld {
+	if d.wasHeld() {
 		p("    was held")
 	}
 	if d.timed {

@@ -176,10 +176,10 @@ func (s *subscription) encodePosition(dst []byte) []byte {
 	if s.retries != nil {
 		share = s.retries.share
 	}
-	if share != (retryShare{}) || s.turns != nil {
+	if share != (retryShare{}) || s.turns() != nil {
 		dst = putUint(dst, share.encode())
 	}
-	if t := s.turns; t != nil {
+	if t := s.turns(); t != nil {
 		dst = putBools(putUint(dst, uint64(t.last)), t.roundNext, t.unfinished)
 		for i := range t.priorities {
 			dst = putUint(dst, t.priorities[i].end&seqnum.CounterMask)

@@ -171,13 +171,14 @@ func (m *loader) positionTail(s *subscription, v *varint.Reader) {
 	if number != 0 {
 		s.ensureRetries().share = decodeRetryShare(number)
 	}
-	if v.Len() == 0 {
+	if v.Len() == 0 || s.groups == nil {
 		return
 	}
-	s.turns = &turns{last: uint32(v.Uint())}
-	readBools(v, &s.turns.roundNext, &s.turns.unfinished)
+	t := &turns{last: uint32(v.Uint())}
+	s.groups.turns = t
+	readBools(v, &t.roundNext, &t.unfinished)
 	for _, next := range s.address.nextSeq {
-		s.turns.priorities = append(s.turns.priorities, sortedAhead{end: v.Uint() | next&^seqnum.CounterMask})
+		t.priorities = append(t.priorities, sortedAhead{end: v.Uint() | next&^seqnum.CounterMask})
 	}
 }
 

@@ -152,17 +152,17 @@ func (m *loader) rebuildGroupIndex(s *subscription) {
 
 // rebuildTurns sorts the messages that s had already looked ahead at.
 func (m *loader) rebuildTurns(s *subscription) {
-	if s.turns == nil {
+	if s.turns() == nil {
 		return
 	}
-	for at := range s.turns.priorities {
-		for seq := s.nextToSort(at, 0); seq < s.turns.priorities[at].end; seq = s.nextToSort(at, seq+1) {
+	for at := range s.turns().priorities {
+		for seq := s.nextToSort(at, 0); seq < s.turns().priorities[at].end; seq = s.nextToSort(at, seq+1) {
 			if m.backlog.waits(s, seq) {
 				m.backlog.addToTurns(s, seq, m.store.groupOf(s.address, seq))
 			}
 		}
 	}
-	if s.turns.unfinished {
+	if s.turns().unfinished {
 		m.backlog.resumeLookAhead(s)
 	}
 }

@@ -76,6 +76,7 @@ type subscription struct {
 	retries  *retries // nil until a message fails or bounces
 	// heldUpUntil is the uptime, in seconds, until which a retry may have kept other messages waiting.
 	heldUpUntil uint32
+	workers     uint32 // how many of links belong to workers
 	// restricted holds, in delivery order, the returned messages that some link has settled as
 	// undeliverable-here. They are not in returned.
 	restricted []restrictedMessage
@@ -89,8 +90,6 @@ type subscription struct {
 	ready         []*link    // those of links that have credit and are not parked
 	filtered      []*link    // those of links that have a selector and are not parked
 	groups        *groups    // nil until the first grouped message
-	turns         *turns     // nil unless workers read a backlog with groups
-	workers       int        // how many of links belong to workers
 	loads         *loadIndex // nil until dispatcher.balances has been true
 	lastLink      uint64     // ID of the link that got the last message, for round-robin
 	inFlight      uint64     // number of messages that links hold
@@ -260,13 +259,13 @@ func (sb *subscriptionTable) dropGroups(s *subscription) {
 
 // dropTurns forgets how far s has looked ahead, and frees the memory for that.
 func (sb *subscriptionTable) dropTurns(s *subscription) {
-	if s.turns == nil {
+	if s.turns() == nil {
 		return
 	}
-	for i := range s.turns.priorities {
-		sb.totals.sortedAhead -= uint64(s.turns.priorities[i].messages.Len())
+	for i := range s.turns().priorities {
+		sb.totals.sortedAhead -= uint64(s.turns().priorities[i].messages.Len())
 	}
-	s.turns = nil
+	s.groups.turns = nil
 	sb.markPosition(s)
 }
 

@@ -123,7 +123,7 @@ func (r RetryView) describe(places []RetryPlace, now int64) (all []RetryInfo) {
 		di := v.deliveries.of(s, mi)
 		d := v.deliveries.records.At(di)
 		head := msgcodec.SplitHead(v.store.head(nil, mi))
-		keepsOrder := v.policies.groupsWait(s.address) || d.wasHeld
+		keepsOrder := v.policies.groupsWait(s.address) || d.wasHeld()
 		holdsGroup := keepsOrder && len(head.GroupID()) > 0 && v.deliveries.excluded[di].n == 0
 		info := RetryInfo{
 			RetryPlace: place, SubscriptionName: s.options.Name,
