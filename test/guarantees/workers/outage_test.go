@@ -209,7 +209,7 @@ func (o *outage) audit() (added, later int) {
 		w.kill()
 	}
 	// A browser does not show a message in back-off.
-	o.policy(o.in, settings{"max-failures": 0})
+	o.policy(o.in, settings{"max-failures": 0, "redelivery-delay": 0})
 	o.site.Await("no order waits for a retry", func() bool { return o.queue(o.in).Delayed == 0 })
 	c := contents{waiting: o.bodies(o.in), dead: o.bodies("DLQ." + o.in), receipts: o.bodies(o.out)}
 	for _, fault := range o.ledger.audit(c) {

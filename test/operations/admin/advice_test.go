@@ -201,7 +201,7 @@ func timeOutHungClient(x incident) {
 }
 
 func deadLetterLoopingMessage(x incident) {
-	run(x.T, x.c, "policy set bills max-failures=0")
+	run(x.T, x.c, "policy set bills max-failures=0 redelivery-delay=0")
 	x.send("bills", 1)
 	r := x.receiver(x.s, "bills", nil)
 	d := x.receive(r)

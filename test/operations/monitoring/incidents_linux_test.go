@@ -180,7 +180,7 @@ func poisonElsewhere(d drill) planted {
 }
 
 func loop(d drill) planted {
-	d.run("oncemq policy set refunds max-failures=0")
+	d.run("oncemq policy set refunds max-failures=0 redelivery-delay=0")
 	d.keepFailing("refunds")
 	return planted{object: "refunds", culprit: `now to client "billing"`, resumed: d.takes("DLQ.refunds")}
 }

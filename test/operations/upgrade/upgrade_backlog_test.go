@@ -29,7 +29,8 @@ func TestUpgradeKeepsDelayedAndReturnedBacklog(t *testing.T) {
 	n := c.Nodes[0]
 	queues := []string{"backlog.delayed", "backlog.returned"}
 	setDelay := func(queue, delay string) {
-		cluster.CLI(t, n.Admin, "", "policy", "set", queue, "redelivery-delay="+delay)
+		// With both settings, due retries keep the order of the queue.
+		cluster.CLI(t, n.Admin, "", "policy", "set", queue, "max-failures=10", "redelivery-delay="+delay)
 	}
 	for _, queue := range queues {
 		setDelay(queue, "24h")
