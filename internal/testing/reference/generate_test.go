@@ -85,7 +85,7 @@ func generate(seed uint64, length int) (history []*op) {
 	case 0:
 		history = g.chain()
 	case 1: // otherwise few operations meet a message in back-off
-		history = []*op{{kind: opPolicy, name: "q.a", settings: settings{"redelivery-delay": 20}}}
+		history = []*op{{kind: opPolicy, name: "q.a", settings: settings{"max-failures": 10, "redelivery-delay": 20}}}
 	}
 	history = append(history, g.op(opPolicy), g.op(opPolicy), g.op(opAttach), g.op(opCreate))
 	if seed%3 == 0 && !slices.Contains(g.settings, "redelivery-jitter") {
@@ -163,6 +163,9 @@ func (g *generator) op(kind opKind) *op {
 		o.settings = settings{}
 		for _, name := range some(g, pick(g, 0, 40, 80, 80, 80), slices.Clone(g.settings)...) {
 			o.settings[name] = pick(g, choices[name]...)
+		}
+		if o.settings["redelivery-delay"] != nil && o.settings["max-failures"] == nil {
+			o.settings["max-failures"] = 10 // see retriesTakeTurns
 		}
 	case opRoute:
 		o.n = g.IntN(routeSlots)

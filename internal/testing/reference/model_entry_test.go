@@ -461,6 +461,9 @@ func (m *model) expire(q *queue, e *entry) {
 	m.note("expire " + stateOf(e))
 	if to := m.text(q.address, "expiry-address"); to != "" && (to != q.address || q.subscription()) {
 		m.divert(q, e, "expired", to)
+	} else if hasPaused := e.failures > 0 && m.number(q.address, "redelivery-delay") != 0; !m.keepsDead(q) &&
+		(hasPaused || q.heldUp && m.isOrdered(q, e)) {
+		m.deadLetter(q, e, "expired")
 	} else {
 		m.leave(q, e, "expired", "")
 	}

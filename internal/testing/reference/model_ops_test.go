@@ -366,9 +366,6 @@ func (m *model) setPolicy(o *op) string {
 				m.note("TTL change " + stateOf(e))
 			}
 			m.applyTTL(q, e)
-			if e.paused && m.hasDefaultRetries(q) {
-				m.note(undecided)
-			}
 			if e.backTo != 0 && m.backOffRules(q) != before.backOffRules(q) {
 				from, to := m.backOff(q, e)
 				e.backFrom, e.backTo = min(e.backFrom, from), min(e.backTo, to)
@@ -382,11 +379,10 @@ func (m *model) setPolicy(o *op) string {
 	return done
 }
 
-// hasDefaultRetries reports whether no policy names a queue's retries. Its messages then pause only after ten failures,
-// which no history has. One that has paused under an earlier policy takes turns with new ones, and expires as a dead
-// letter. The model has neither rule; retry_share_test.go and retry_default_test.go in package state check them.
-func (m *model) hasDefaultRetries(q *queue) bool {
-	return m.named(q.address, "max-failures") == nil && m.named(q.address, "redelivery-delay") == nil
+// retriesTakeTurns reports whether a message that has paused takes turns with new ones. It does unless policies name
+// both the attempts and the pauses. The model lacks that rule; retry_share_test.go in package state checks it.
+func (m *model) retriesTakeTurns(q *queue) bool {
+	return m.named(q.address, "max-failures") == nil || m.named(q.address, "redelivery-delay") == nil
 }
 
 func (m *model) backOffRules(q *queue) string {

@@ -91,7 +91,17 @@ func (m *model) arrive(q *queue, e *entry) {
 	m.note("a delay has ended")
 }
 
-func (m *model) endBackOff(_ *queue, e *entry) {
+func (e *entry) backsOff() bool { return e.backTo != 0 }
+
+// isOrdered reports whether other messages wait for e, or e for them.
+func (m *model) isOrdered(q *queue, e *entry) bool {
+	return e.group != "" || m.rule(q.address, "exclusive") == true
+}
+
+func (m *model) endBackOff(q *queue, e *entry) {
+	if m.retriesTakeTurns(q) {
+		m.note(undecided)
+	}
 	e.backFrom, e.backTo = 0, 0
 	m.note("a back-off has ended")
 }
@@ -101,6 +111,10 @@ func (m *model) consumerSteps(q *queue) (all []step) {
 	for slot := range m.consumers {
 		c := &m.consumers[slot]
 		if c.queue != q.name || c.credit == 0 || q.paused || m.addresses[q.address].paused || m.isStandby(q, c) {
+			continue
+		}
+		if m.rule(q.address, "exclusive") == true && slices.ContainsFunc(q.entries, (*entry).backsOff) {
+			m.note("exclusive: it waits for a retry")
 			continue
 		}
 		if groups := m.standbyGroups(q, c); len(groups) > 0 {
@@ -152,6 +166,11 @@ func (m *model) standbyGroups(q *queue, c *consumer) (groups []string) {
 
 func (m *model) isFor(q *queue, e *entry, c *consumer) bool {
 	if !e.waiting() || slices.Contains(e.rejectedBy, c.id) || c.color != 0 && c.color != e.color {
+		return false
+	}
+	haltsGroup := func(x *entry) bool { return x.backsOff() && x.grouped && x.group == e.group }
+	if slices.ContainsFunc(q.entries, haltsGroup) && !m.rejectedByLiveConsumer(e) {
+		m.note("group: it waits for a retry")
 		return false
 	}
 	owner := q.groups[e.group]
@@ -297,7 +316,8 @@ func (m *model) giveBack(q *queue, e *entry, failed bool) {
 		m.expire(q, e)
 	case failed && m.number(q.address, "redelivery-delay") != 0:
 		e.backFrom, e.backTo = m.backOff(q, e)
-		e.paused = true
+		e.grouped = e.group != "" && len(e.rejectedBy) == 0
+		q.heldUp = q.heldUp || m.isOrdered(q, e)
 	}
 }
 

@@ -36,8 +36,7 @@ type entry struct {
 	failures         int
 	attempts         int
 	count            int   // the delivery count: failures, and deliveries lost with a consumer
-	paused           bool  // it has been in back-off
-	grouped          bool  // it was delivered as a member of its group
+	grouped          bool  // it was delivered, or backs off, as a member of its group
 	rejectedBy       []int // consumers that do not get it again
 
 	expires  int  // by its own TTL
@@ -62,6 +61,7 @@ type queue struct {
 	name, address string // they differ for a subscription
 	color         int    // a subscription's selector
 	paused        bool
+	heldUp        bool           // a retry has kept other messages waiting, which no history lets the broker forget
 	entries       []*entry       // in the order of delivery
 	last          int            // the consumer that got the last message
 	groups        map[string]int // the consumer of each group

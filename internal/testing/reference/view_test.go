@@ -142,8 +142,8 @@ func (m *model) holdsAt(address string, fifths int) bool {
 const maxSearch = 1000
 
 // undecided is noted if so much has happened at once that the search ended before it had tried every order, and in the
-// case of hasDefaultRetries.
-const undecided = "too many orders to try, or a pause under the default retries"
+// case of retriesTakeTurns.
+const undecided = "too many orders to try, or retries that take turns"
 
 // settle takes steps until the model is at rest, in an order that makes it look like want. If it finds none, it
 // returns false and the result of always taking the first step.
