@@ -26,12 +26,14 @@ func TestRetryChangesNameThePoliciesWithAnotherMeaning(t *testing.T) {
 		"both":             {settings{limit: n("10"), delay: n("5000")}, nil, onlyWaits},
 		"both, inherited":  {settings{delay: n("5000")}, settings{limit: n("3")}, onlyWaits},
 		"many attempts": {
-			settings{limit: n("100")}, nil,
+			settings{limit: n("100")},
+			nil,
 			`now, .*100 attempts in 0s.*\n.*the first 10 at once.*\n.*: oncemq policy update q redelivery-delay=0\n$`,
 		},
 		"no limit": {settings{limit: n("0")}, nil, `for ever, without a pause.\n.*for ever, the first 10 .*\n.*delay=0\n$`},
 		"a delay": {
-			settings{delay: n("5000")}, nil,
+			settings{delay: n("5000")},
+			nil,
 			`now, .*10 attempts in 45s.*\n.*721 attempts in 1h0m0s.*\n.*: oncemq policy update q max-failures=10\n$`,
 		},
 	} {

@@ -64,7 +64,7 @@ type rules struct {
 	exclusive                  bool
 	serial                     bool
 	holdsFailed                bool // on-dead-letter=hold
-	plansRetries               bool // the broker has chosen the pauses or the number of attempts, so many attempts are no loop
+	plansRetries               bool // the broker has chosen the pauses or the attempts, so many are no loop
 	keepsOrder                 bool // sticky groups and exclusive subscriptions wait for a retry
 	autoCreate                 bool
 	autoDelete                 bool
