@@ -29,6 +29,8 @@ const (
 	aheadShare = 4
 	// maxSkipped is how many groups one turn passes because they are out or wait for a retry.
 	maxSkipped = 64
+	// skippedPerStep is how many of those count as one step.
+	skippedPerStep = 8
 )
 
 // turns is what a subscription knows to let its groups take turns.
@@ -127,32 +129,60 @@ func (bl *backlog) takesTurns(l *link) bool {
 func (bl *backlog) takeTurn(l *link, oldest uint64) (seq uint64, steps int) {
 	s := l.sub
 	x := s.sortedAheadOf(oldest)
-	if x == nil || !bl.takesTurns(l) || s.retries.isDue(oldest) {
+	if x == nil || !bl.takesTurns(l) {
 		return oldest, 0
+	}
+	if seq, steps = bl.retryInTurn(l, oldest); seq != 0 {
+		return seq, steps
+	}
+	if s.retries.isDue(oldest) {
+		return oldest, steps
 	}
 	code := s.waitsAs(oldest, bl.store.groupCode(bl.pager.find(s.address, oldest)))
 	if code == 0 || !x.hasAtLeast(code>>1, bl.busyMessages) {
-		return oldest, 0
+		return oldest, steps
 	}
 	t := s.turns()
 	bl.subscriptions.markPosition(s)
 	if t.roundNext = !t.roundNext; t.roundNext {
-		return oldest, 0
+		return oldest, steps
 	}
 	for skipped := range maxSkipped {
 		next := x.firstFrom(t.last + 1)
 		t.last = next.group
-		if bl.mayHaveTurn(l, next) {
-			return next.seq, skipped / 8
+		if !s.retries.isDue(next.seq) && bl.mayHaveTurn(l, next) {
+			return next.seq, steps + skipped/skippedPerStep
 		}
 	}
-	return oldest, maxSkipped / 8
+	return oldest, steps + maxSkipped/skippedPerStep
 }
 
-// mayHaveTurn reports whether the first message of a group can go to l. A due retry has a turn of its own.
+// retryInTurn returns the longest due retry with the priority of oldest that l may get, if it is the retries' turn, and
+// otherwise 0. Unlike longestDue, it lets that pass older messages. A quiet group would otherwise wait for the whole
+// backlog after one failure.
+func (bl *backlog) retryInTurn(l *link, oldest uint64) (seq uint64, steps int) {
+	s := l.sub
+	if s.retries.countDue() == 0 || s.retries.share != (retryShare{}) {
+		return 0, 0
+	}
+	x, skipped := s.sortedAheadOf(oldest), 0
+	for r := range s.retries.line.Seek(func(r dueRetry) bool { return seqnum.ComparePriority(r.seq, oldest) >= 0 }) {
+		if skipped == maxSkipped || seqnum.ComparePriority(r.seq, oldest) != 0 {
+			break
+		}
+		m := groupedMessage{r.seq, r.code >> 1}
+		if (m.group == 0 || x.firstFrom(m.group) == m) && bl.mayHaveTurn(l, m) {
+			return r.seq, skipped / skippedPerStep
+		}
+		skipped++
+	}
+	return 0, skipped / skippedPerStep
+}
+
+// mayHaveTurn reports whether the first message of a group can go to l.
 func (bl *backlog) mayHaveTurn(l *link, first groupedMessage) bool {
 	s := l.sub
-	if s.retries.isDue(first.seq) || !bl.mayReceive(l, s.groups.byID[first.group]) {
+	if !bl.mayReceive(l, s.groups.byID[first.group]) {
 		return false
 	}
 	return l.filter == nil || bl.examine(l, bl.pager.find(s.address, first.seq))

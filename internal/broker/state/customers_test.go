@@ -118,6 +118,24 @@ func playBusyCustomers(t *testing.T, seed uint64) []string {
 	return c.faults
 }
 
+// playQuietFailure lets a quiet customer's first attempt fail behind a backlog, while an older message keeps failing.
+func playQuietFailure(t *testing.T, seed uint64) []string {
+	const busy = 4
+	c := newCrew(t, seed)
+	c.policy("q", number(command.MaxFailures, 0), number(command.RedeliveryDelay, 0))
+	c.hireService(2+c.rng.IntN(2), 1)
+	c.handle = func(*worker, *task) int64 { return 10 }
+	c.fails = func(x *task) bool { return x.text == "bad0 0" || x.text == "quiet0 0" && c.calls[x.text] == 1 }
+	c.post("q", slices.Concat(backlogOf("bad", c.rng.IntN(2), 1), backlogOf("g", busy, 2*busyMessages),
+		backlogOf("quiet", 1, 1))...)
+	for c.receive(); c.finished["quiet0"] == 0 && c.step(); {
+	}
+	if len(c.calls) > 10*busy {
+		c.faultf("a quiet customer's retry has waited for %d calls", len(c.calls))
+	}
+	return c.faults
+}
+
 // playOldestKeepsHalf lets one busy customer's old messages compete with a stream of quiet customers.
 func playOldestKeepsHalf(t *testing.T, seed uint64) []string {
 	const calls = 100
@@ -136,7 +154,7 @@ func playOldestKeepsHalf(t *testing.T, seed uint64) []string {
 // playCustomers plays all situations of this file.
 func playCustomers(t *testing.T, seed uint64) []string {
 	return slices.Concat(playHangingCall(t, seed), playSlowFailures(t, seed), playBusyCustomers(t, seed),
-		playOldestKeepsHalf(t, seed))
+		playQuietFailure(t, seed), playOldestKeepsHalf(t, seed))
 }
 
 func TestOneCustomersTroubleHoldsUpNoOther(t *testing.T) { eachWorkerSeed(t, 6, playCustomers) }

@@ -14,6 +14,9 @@ var (
 	// OldestLosesItsHalf gives every delivery to the round.
 	OldestLosesItsHalf = define("oldest-loses-its-half", "C30", byWorkers|byCustomers,
 		in("broker/state backlog.takeTurn").after(`bl.subscriptions.markPosition(s)`, `t.roundNext = true`))
+	// QuietRetryGoesByAge makes a quiet group's retry wait for the whole backlog.
+	QuietRetryGoesByAge = define("quiet-retry-goes-by-age", "C30", byWorkers,
+		in("broker/state backlog.retryInTurn").always(`s.retries.countDue() == 0`))
 	// TurnIgnoresOwner gives a group its turn while another consumer has one of its messages.
 	TurnIgnoresOwner = define("turn-ignores-owner", "C30", byWorkers,
 		in("broker/state backlog.mayHaveTurn").always(`bl.mayReceive(l, s.groups.byID[first.group])`))
