@@ -60,7 +60,8 @@ type ConsumeOptions struct {
 	// misses what is published while it is away, and loses the messages that wait for it.
 	NotDurable bool
 	// OnError receives every error that Consume recovers from. Calls do not overlap, and delay the worker that makes
-	// them. If OnError is nil, the errors are logged to Config.Logger or slog.Default().
+	// them. If OnError is nil, the errors are logged to Config.Logger or slog.Default(), at the debug level for
+	// [RetryAfter].
 	OnError func(*ConsumeError)
 	// OnSubscribed, if not nil, is called once, when all workers have attached their receivers. They get what is sent
 	// to a topic from then on. The call delays one worker; the others may already be running handlers.
@@ -258,5 +259,5 @@ func (p *pool) report(d *Delivery, err error) {
 	if panicked, ok := errors.AsType[*PanicError](err); ok {
 		attrs = append(attrs, slog.String("stack", string(panicked.Stack)))
 	}
-	p.c.d.logger().Warn(text, attrs...)
+	p.c.d.logger().Log(context.Background(), logLevel(err), text, attrs...)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -45,6 +46,14 @@ func (e delayError) Error() string { return "retry after " + time.Duration(e).St
 func namedDelay(err error) time.Duration {
 	d, _ := errors.AsType[delayError](err)
 	return max(0, time.Duration(d))
+}
+
+// logLevel returns the level for an error that a worker recovers from. RetryAfter is a handler's choice, and no fault.
+func logLevel(err error) slog.Level {
+	if _, ok := errors.AsType[delayError](err); ok {
+		return slog.LevelDebug
+	}
+	return slog.LevelWarn
 }
 
 // Reject marks err as permanent: the message can never be processed. If a handler returns it, the transaction is rolled

@@ -42,6 +42,7 @@ func init() {
 		d.do(func() { number = d.machine.Cluster() })
 		return number
 	}
+	received.LogLevel = logLevel
 	received.ForService = func(options any) { options.(*ConsumeOptions).forService = true }
 	received.AskNext = func(delivery any) { delivery.(*Delivery).job.askNext() }
 	received.TakeAway = func(delivery any, cause error) { delivery.(*Delivery).job.overrun <- cause }

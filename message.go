@@ -57,8 +57,9 @@ type Message struct {
 	// DeliveryTime is the earliest time at which the message is delivered; zero means immediately. It is sent as the
 	// annotation x-opt-delivery-time, as in JMS.
 	DeliveryTime time.Time
-	// DeliveryDelay delays delivery relative to the message's arrival, by the broker's clock. It cannot be combined
-	// with DeliveryTime. It is zero in received messages, so that forwarding one does not delay it again.
+	// DeliveryDelay delays delivery relative to the message's arrival, by the broker's clock. A negative one, as from
+	// time.Until, is no delay. It cannot be combined with DeliveryTime. It is zero in received messages, so that
+	// forwarding one does not delay it again.
 	DeliveryDelay time.Duration
 
 	// Properties are the application properties, Annotations the message annotations.

@@ -35,8 +35,6 @@ func (m *Message) check() error {
 	case m.TTL < 0 || m.TTL > maxTTL:
 		return fmt.Errorf("oncemq: Message.TTL is %v: want 0 (no limit) to %v; use ExpiresAt for a later time",
 			m.TTL, maxTTL)
-	case m.DeliveryDelay < 0:
-		return fmt.Errorf("oncemq: Message.DeliveryDelay is %v: it must not be negative", m.DeliveryDelay)
 	case m.DeliveryDelay > 0 && !m.DeliveryTime.IsZero():
 		return errors.New("oncemq: set Message.DeliveryTime or DeliveryDelay, not both")
 	}

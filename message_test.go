@@ -62,7 +62,6 @@ func TestMessageRefused(t *testing.T) {
 		"Priority is 10":                   {Priority: 10},
 		"TTL is -1ns":                      {TTL: -1},
 		"TTL is 1200h0m0s":                 {TTL: 50 * 24 * time.Hour},
-		"DeliveryDelay is -1s":             {DeliveryDelay: -time.Second},
 		"not both":                         {DeliveryDelay: time.Second, DeliveryTime: time.Now()},
 		"message is nil":                   nil,
 	} {
@@ -83,6 +82,7 @@ func TestPriorityAndDelayEncoding(t *testing.T) {
 		{Message{}, 4, 0},
 		{Message{HasPriority: true}, 0, 0},
 		{Message{Priority: 7}, 7, 0},
+		{Message{DeliveryDelay: -time.Second}, 4, 0},
 		{Message{DeliveryDelay: time.Microsecond, Annotations: map[string]any{annotationDeliveryTime: int64(5)}}, 4, 1},
 	} {
 		b, err := c.m.encode()
@@ -90,7 +90,7 @@ func TestPriorityAndDelayEncoding(t *testing.T) {
 		s, _ := message.ParseSections(b, message.Limits{})
 		h, _ := message.DecodeHeader(s.Header)
 		annotations, _ := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
-		if delay, _ := annotations.Lookup(annotationDeliveryDelay); h.Priority != c.want || c.delay > 0 && (delay != c.delay || len(annotations) != 1) {
+		if delay, _ := annotations.Lookup(annotationDeliveryDelay); h.Priority != c.want || len(annotations) != int(min(c.delay, 1)) || c.delay > 0 && delay != c.delay {
 			t.Errorf("%+v: priority %d, annotations %v", c.m, h.Priority, annotations)
 		}
 		var got Message

@@ -3,6 +3,7 @@ package received
 import (
 	"cmp"
 	"encoding/binary"
+	"log/slog"
 	"strings"
 )
 
@@ -44,6 +45,8 @@ var (
 	SectionsOf func(delivery any) []byte
 	// InHandler reports whether a *oncemq.Delivery is that of a handler of Consume.
 	InHandler func(delivery any) bool
+	// LogLevel returns the level at which to log an error that a worker recovers from.
+	LogLevel func(err error) slog.Level
 	// ClusterOf returns the number of the cluster of a *oncemq.Client, or 0 if its node is too old to tell.
 	ClusterOf func(client any) int64
 	// ForService marks a *oncemq.ConsumeOptions as a service's, whose handlers commit their work in an inbox.
