@@ -23,8 +23,11 @@ import (
 
 // Open is sql.Open for pgx's driver, with [OnNotice] set. It also works behind a pooler such as PgBouncer. It does not
 // connect, and fails only if it cannot parse url. The caller closes the result.
+//
+// url begins with postgres:// or postgresql://, or is a list such as "host=db dbname=shop". Percent-encode an @ or a /
+// in a URL's user, password or database.
 func Open(url string) (*sql.DB, error) {
-	config, err := pgx.ParseConfig(url)
+	config, err := parseURL(url, pgx.ParseConfig)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package oncepgx
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 
@@ -37,7 +38,8 @@ func hasPooler(ctx context.Context, config *pgx.ConnConfig) (bool, error) {
 		return false, err
 	}
 	defer func() { _ = conn.Close(ctx) }() // it is closed in any case
-	var pid uint32
-	err = conn.QueryRow(ctx, "SELECT pg_backend_pid()", pgx.QueryExecModeSimpleProtocol).Scan(&pid)
-	return pid != conn.PgConn().PID(), err
+	// pgx's own simple protocol works only with the encoding UTF8.
+	query := fmt.Sprint("SELECT 1 WHERE pg_backend_pid() <> ", conn.PgConn().PID())
+	results, err := conn.PgConn().Exec(ctx, query).ReadAll()
+	return err == nil && len(results[0].Rows) > 0, err
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
-// NewService is [oncesql.NewService] for pgx. database is a connection string, or a pool that the service neither
-// changes nor closes.
+// NewService is [oncesql.NewService] for pgx. database is a connection string as for [Open], or a pool that the service
+// neither changes nor closes.
 //
 // From a connection string it opens a pool with [OnNotice], which also works behind a pooler such as PgBouncer. Unless
 // the string says otherwise, that has up to 20 connections or as many as the handlers need, gives each 10 s to connect,
@@ -73,12 +73,12 @@ const (
 )
 
 func (p *servicePool) open(url string) error {
-	if url == "" { // pgx would connect to a local default, which is more likely an unset variable
+	if strings.TrimSpace(url) == "" { // pgx would connect to a local default, which is more likely an unset variable
 		return errors.New("oncesql: the service's database URL is empty")
 	}
-	config, err := pgxpool.ParseConfig(url)
+	config, err := parseURL(url, pgxpool.ParseConfig)
 	if err != nil {
-		return fmt.Errorf("oncesql: the service's database: %w", err)
+		return err
 	}
 	if p.mayGrow = !strings.Contains(url, "pool_max_conns"); p.mayGrow {
 		config.MaxConns = defaultSize
