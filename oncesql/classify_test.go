@@ -1,23 +1,15 @@
 package oncesql
 
-import (
-	"encoding/json"
-	"os"
-	"testing"
-)
+import "testing"
 
 func TestErrorClassesAgreeWithTheExamplesOfAllLanguages(t *testing.T) {
-	text, err := os.ReadFile("../testdata/sql-errors.json")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var examples []struct {
 		Name, Database, State, Text string
 		Number                      int64
 		Counts                      bool
 	}
-	if err := json.Unmarshal(text, &examples); err != nil || len(examples) == 0 {
-		t.Fatalf("%d examples, %v", len(examples), err)
+	if readShared(t, "sql-errors.json", &examples); len(examples) == 0 {
+		t.Fatal("no examples")
 	}
 	byName := map[string]dialect{"postgresql": postgres, "mysql": mysql, "sqlite": sqlite}
 	for _, e := range examples {

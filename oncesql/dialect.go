@@ -87,7 +87,7 @@ func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string, 
 		return nil, ErrRowsOpen
 	}
 	if t := l.found.Load(); t != nil {
-		return t, nil
+		return t, t.checkDurableTx(ctx, q, acceptCrashLoss)
 	}
 	name = cmp.Or(name, byDefault)
 	if err := checkTableName(name); err != nil {
@@ -101,7 +101,7 @@ func (l *lazyTable) get(ctx context.Context, q querier, name, byDefault string, 
 		return nil, explainOpenRows(ctx, q, err)
 	}
 	l.found.CompareAndSwap(nil, newTable(database, name))
-	return l.found.Load(), nil
+	return l.get(ctx, q, name, byDefault, acceptCrashLoss)
 }
 
 // sql expands a constant template, which may contain {table}, {index}, placeholders, and ? for arguments.

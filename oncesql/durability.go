@@ -3,6 +3,7 @@ package oncesql
 import (
 	"cmp"
 	"context"
+	"database/sql"
 	"fmt"
 )
 
@@ -13,16 +14,29 @@ import (
 const waitForDisk = "CASE WHEN current_setting('synchronous_commit') = 'off' " +
 	"THEN set_config('synchronous_commit', 'on', true) END"
 
-// checkDurable refuses a database that confirms commits before they are on its disk, if a transaction cannot ask for
+// syncSQLite does the same for a connection of SQLite, but only outside a transaction. Without WAL, a commit deletes
+// the journal, and FULL does not wait for that.
+const syncSQLite = "PRAGMA synchronous = EXTRA"
+
+// checkDurable refuses a server that confirms commits before they are on its disk, if a transaction cannot ask for
 // more.
 func (d dialect) checkDurable(ctx context.Context, q querier, acceptCrashLoss bool) error {
-	if acceptCrashLoss || d == postgres {
+	if acceptCrashLoss || d != mysql {
 		return nil
 	}
-	find := lackingInMySQL
-	if d == sqlite {
-		find = lackingInSQLite
+	return refuseLacking(ctx, q, lackingInMySQL)
+}
+
+// checkDurableTx is checkDurable for a transaction that the program has begun on SQLite, where each connection has its
+// own setting. It accepts any other q.
+func (d dialect) checkDurableTx(ctx context.Context, q querier, acceptCrashLoss bool) error {
+	if _, isTx := q.Owner().(*sql.Tx); acceptCrashLoss || d != sqlite || !isTx || lenderOf(q) != nil {
+		return nil
 	}
+	return refuseLacking(ctx, q, lackingInSQLite)
+}
+
+func refuseLacking(ctx context.Context, q querier, find func(context.Context, querier) ([]string, error)) error {
 	lacking, err := find(ctx, q)
 	if err != nil {
 		return classifyOwn(ctx, fmt.Errorf("oncesql: reading the database's settings: %w", err))
@@ -45,13 +59,20 @@ func lackingInMySQL(ctx context.Context, q querier) ([]string, error) {
 func lackingInSQLite(ctx context.Context, q querier) ([]string, error) {
 	const off, normal = 0, 1
 	var level int
-	var journal, file string
-	err := cmp.Or(
-		queryRow(ctx, q, "PRAGMA synchronous")(&level),
-		queryRow(ctx, q, "PRAGMA journal_mode")(&journal),
-		queryRow(ctx, q, "PRAGMA database_list")(new(any), new(any), &file))
-	if file != "" && (level == off || level == normal && journal == "wal") {
-		return []string{"PRAGMA synchronous = FULL"}, err
+	if err := queryRow(ctx, q, "PRAGMA synchronous")(&level); err != nil || level > normal {
+		return nil, err
+	}
+	var journal string
+	file, err := sqliteFile(ctx, q)
+	err = cmp.Or(err, queryRow(ctx, q, "PRAGMA journal_mode")(&journal))
+	if file != "" && (level == off || journal == "wal") {
+		return []string{syncSQLite}, err
 	}
 	return nil, err
+}
+
+// sqliteFile returns the path of the database, which is empty for one in memory.
+func sqliteFile(ctx context.Context, q querier) (file string, err error) {
+	err = queryRow(ctx, q, "PRAGMA database_list")(new(any), new(any), &file)
+	return file, err
 }

@@ -34,7 +34,9 @@ type Inbox struct {
 	// Table is the table's name. The default is oncemq_inbox; see CreateTable.
 	Table string
 	// AcceptCrashLoss allows a MySQL, MariaDB or SQLite database that confirms commits before they are on its disk. A
-	// crash can then lose the work of consumed messages. Without it, every call fails on such a database.
+	// crash can then lose the work of consumed messages. Without it, every call fails on such a server. On SQLite, the
+	// inbox then sets PRAGMA synchronous = EXTRA on the connection before it begins a transaction, and refuses a
+	// caller's transaction that has OFF, or NORMAL with WAL.
 	AcceptCrashLoss bool
 	// Deprecated: CountNetworkErrors has no effect, because a function's own network errors always count.
 	CountNetworkErrors bool
@@ -54,7 +56,8 @@ func (b *Inbox) table(ctx context.Context, q querier) (*table, error) {
 // to create tables, so every worker can call it at startup.
 //
 // On PostgreSQL without a Table, it creates the table in a schema of its own, such as oncemq_public, and a view of it
-// in the current schema. Generated migrations leave both alone.
+// in the current schema. Generated migrations leave both alone. A backup's role must be able to read that schema, and
+// the current schema's default privileges apply to the view; see docs/reference/databases.md.
 func (b *Inbox) CreateTable(ctx context.Context) error {
 	t, err := b.table(ctx, std{b.DB})
 	if err != nil {

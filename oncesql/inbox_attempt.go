@@ -30,7 +30,7 @@ type attempt struct {
 func (a *attempt) run(ctx context.Context, fn txFunc) (err error) {
 	call := a.uses.CountInboxCall(nil) // tells apart the calls of Handle for one delivery, as for two databases
 	a.job = a.uses.NewWork(a.consumer, a.id, call)
-	options := *cmp.Or(a.inbox.options, new(txOptions))
+	options := *cmp.Or(a.inbox.options, &txOptions{acceptCrashLoss: a.inbox.AcceptCrashLoss})
 	if a.tx, err = begin(ctx, a.db, a.dialect, options); err != nil {
 		return err
 	}

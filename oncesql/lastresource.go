@@ -87,7 +87,7 @@ func (r *LastResource) inTx(ctx context.Context, tx *oncemq.Tx, fn func(context.
 	if err != nil {
 		return abort(ctx, tx, err)
 	}
-	sqlTx, err := begin(ctx, poolOf(r.DB), t.dialect, txOptions{})
+	sqlTx, err := begin(ctx, poolOf(r.DB), t.dialect, txOptions{acceptCrashLoss: r.AcceptCrashLoss})
 	if err != nil {
 		return abort(ctx, tx, err)
 	}

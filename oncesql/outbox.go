@@ -53,7 +53,9 @@ type Outbox struct {
 	lazy    lazyTable
 	locks   lockCheck
 	refusal atomic.Pointer[error] // set while the table is known to serve another cluster
-	owner   *service              // if it is not nil, its hook takes the place of Logger
+	// original is another cluster whose claim was made in this very database, so a restart does not make that a copy.
+	original atomic.Int64
+	owner    *service // if it is not nil, its hook takes the place of Logger
 }
 
 func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {

@@ -2,110 +2,159 @@ package oncesql
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq"
 	"github.com/oncemq/oncemq/internal/client/received"
 )
 
-// A relay sends every row of its table, so an outbox can serve only one cluster. The first relay claims it with a row
-// in the inbox's table beside it, which needs no further table or grant.
+// A relay sends every row of its table, so an outbox can serve only one cluster. This file decides which; the rules are
+// in docs/format/sql.md. A cluster's number is 0 if it is unknown, and negative for a development cluster.
 
 const (
-	whereClaim  = " FROM {table} WHERE consumer = '#outbox' AND id = '{id}'"
-	insertClaim = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES ('#outbox', '{id}', ?) {if new}"
-	// claimWait is how long the start of a service waits for the broker, to compare that with a claim.
-	claimWait = 2 * time.Second
+	// claimCheckEvery is how often a relay reads the claim. Behind a pooler, no error tells it of a restart.
+	claimCheckEvery = time.Second
+	// claimBrokerWait is how long the start of a service waits for the broker, to compare that with a claim.
+	claimBrokerWait = 2 * time.Second
+	// claimOwnerWait is how long the claimant's relays get to show that a database is no copy.
+	claimOwnerWait = 3 * time.Second
 )
 
-// claimSQL expands a template for the claim on an outbox.
-func (t *table) claimSQL(template string) string {
-	inbox := newTable(t.database, strings.TrimSuffix(t.name, "outbox")+"inbox")
-	return inbox.sql(strings.ReplaceAll(template, "{id}", t.base()))
-}
+// refusalError says that an outbox serves another cluster.
+type refusalError struct{ error }
 
-// claimant returns the number of the cluster that an outbox serves, or 0 if none is known. A candidate other than 0
-// claims an outbox that is free.
-func (t *table) claimant(ctx context.Context, q querier, candidate int64) (int64, error) {
-	if !strings.HasSuffix(t.name, "outbox") {
-		return 0, nil
+// settleClaim returns a refusalError unless the outbox may serve a cluster. It claims a free outbox, and frees that of
+// a copy.
+func (o *Outbox) settleClaim(ctx context.Context, q querier, c *claim, cluster int64) error {
+	s, err := c.read(ctx, q)
+	if err != nil || cluster == 0 {
+		return err
 	}
-	found, err := queryAll(ctx, q, oneNumber, t.claimSQL("SELECT handled_at"+whereClaim))
-	if len(found) > 0 {
-		return found[0], nil
-	}
-	if err == nil && candidate != 0 {
-		if _, err = q.Exec(ctx, t.claimSQL(insertClaim), candidate); err == nil {
-			return t.claimant(ctx, q, 0)
+	if s.excludes(cluster) {
+		if s, err = o.freeCopy(ctx, q, c, s); err != nil {
+			return err
 		}
 	}
-	if code, _ := codeOf(err); code.rulesOutClaim() {
-		return 0, nil
+	if cluster > 0 && s.claimant <= 0 {
+		if s, err = c.take(ctx, q, s, cluster); err != nil {
+			return err
+		}
 	}
-	return 0, t.wrap(err)
-}
-
-// rulesOutClaim reports whether the inbox's table is missing, is forbidden, or has other columns.
-func (c errorCode) rulesOutClaim() bool {
-	const sqliteGeneral = 1
-	return (c.dialect == sqlite && c.number == sqliteGeneral) ||
-		slices.Contains([]string{"22", "23", "42"}, c.state[:min(len(c.state), 2)])
-}
-
-// checkCluster returns an error if the outbox serves another cluster than c's. It then takes no messages, until a later
-// call succeeds.
-func (o *Outbox) checkCluster(t *table, claimant int64, c *oncemq.Client) error {
-	if cluster := received.ClusterOf(c); claimant == 0 || cluster == 0 || claimant == cluster {
-		o.refusal.Store(nil)
-		return nil
+	if s.excludes(cluster) {
+		return c.servesAnother()
 	}
-	err := oncemq.RetryLater(fmt.Errorf("oncesql: the outbox %s serves another cluster: give this program its own, "+
-		"with Outbox.Table or ServiceOptions.OutboxTable. If that cluster is gone for good, run: %s",
-		t.name, t.claimSQL("DELETE"+whereClaim)))
-	o.refusal.Store(&err)
-	return err
-}
-
-// claim makes the table serve the relay's cluster, or returns an error.
-func (r *relay) claim(ctx context.Context, t *table) error {
-	cluster := received.ClusterOf(r.courier.client)
-	ask := func(ctx context.Context) (int64, error) { return t.claimant(ctx, r.pool(), cluster) }
-	claimant, err := askForRelay(ctx, r, ask, nil)
-	if err == nil {
-		err = r.checkCluster(t, claimant, r.courier.client)
-	}
-	if r.hasClaimed = err == nil; r.hasClaimed && claimant < 0 && claimant == cluster {
-		r.releaseSQL = t.claimSQL("DELETE" + whereClaim)
-	}
-	return err
-}
-
-// release gives up the claim of a development cluster, because the next run or test may well have a new one.
-func (r *relay) release(ctx context.Context) {
-	if r.releaseSQL != "" {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
-		defer cancel()
-		_, _ = r.pool().Exec(ctx, r.releaseSQL) // the next relay's error says what to do
-	}
-}
-
-// checkCluster is that of the outbox, if the broker answers at once. Otherwise the relay checks later.
-func (s *service) checkCluster(ctx context.Context, t *preparedTables) error {
-	ctx, cancel := context.WithTimeout(ctx, claimWait)
-	defer cancel()
-	claimant, _ := t.outboxTable.claimant(ctx, s.pool.Pool(), 0)
-	if claimant == 0 {
-		t.outbox.refusal.Store(nil)
-		return nil
-	}
-	cfg := s.opts.Client
-	cfg.OnEvent = nil
-	if c, err := oncemq.Dial(ctx, s.urls, &cfg); err == nil {
-		defer func() { _ = c.Close(ctx) }() // the socket is closed in any case
-		return t.outbox.checkCluster(t.outboxTable, claimant, c)
+	if cluster > 0 && s.claimant == cluster && s.place != s.here {
+		return c.notePlace(ctx, q, s)
 	}
 	return nil
+}
+
+// freeCopy deletes another cluster's claim if the database may be a copy, and returns the state after that.
+func (o *Outbox) freeCopy(ctx context.Context, q querier, c *claim, s claimState) (claimState, error) {
+	if s.place == 0 || s.place == s.here {
+		o.original.Store(s.claimant)
+	}
+	if o.original.Load() == s.claimant {
+		return s, nil
+	}
+	hasRows, err := hasRow(ctx, q, c.outbox.sql("SELECT 1 FROM {table} LIMIT 1"))
+	switch {
+	case rulesOutClaim(err):
+		return s, nil
+	case err != nil:
+		return s, c.outbox.wrap(err)
+	case hasRows:
+		return s, c.hasUnsent()
+	}
+	if err := pause(ctx, claimOwnerWait, nil); err != nil {
+		return s, err
+	}
+	// The outbox is not read again, because this program may have added to it meanwhile.
+	later, err := c.read(ctx, q)
+	if err != nil || later.claimant != s.claimant || later.place != s.place {
+		return later, err
+	}
+	if err := c.free(ctx, q, s); err != nil {
+		return s, err
+	}
+	return c.read(ctx, q)
+}
+
+func (c *claim) servesAnother() error {
+	return refusalError{fmt.Errorf("oncesql: the outbox %s serves another cluster: give this program its own, "+
+		"with Outbox.Table or ServiceOptions.OutboxTable. If that cluster is gone for good, run: %s",
+		c.outbox.name, c.sql(deleteClaim))}
+}
+
+func (c *claim) hasUnsent() error {
+	return refusalError{fmt.Errorf("oncesql: the outbox %[1]s has unsent messages of another cluster. "+
+		"This database may be a copy, but it may also be the original after a restart or a failover: "+
+		"then change nothing, and give this program its own outbox.\n"+
+		"To drop the messages of a copy, run: DELETE FROM %[1]s\n"+
+		"To send them to this program's cluster, run: %[2]s", c.outbox.name, c.sql(deleteClaim))}
+}
+
+// noteVerdict takes the result of settleClaim. After a refusal the outbox takes no messages, until a later check
+// succeeds.
+func (o *Outbox) noteVerdict(err error) (isRefused bool) {
+	if _, isRefused = errors.AsType[refusalError](err); isRefused {
+		o.refusal.Store(new(oncemq.RetryLater(err)))
+	} else if err == nil {
+		o.refusal.Store(nil)
+	}
+	return isRefused
+}
+
+// checkClaim returns an error unless the relay may send the table's rows.
+func (r *relay) checkClaim(ctx context.Context, t *table) error {
+	if !r.claimCheckedAt.IsZero() && (r.claim == nil || time.Since(r.claimCheckedAt) < claimCheckEvery) {
+		return nil
+	}
+	known, cluster := r.claim, received.ClusterOf(r.courier.client) // a late try may outlast this call
+	c, err := askForRelay(ctx, r, func(ctx context.Context) (c *claim, err error) {
+		if c = known; c == nil {
+			c, _, err = r.findClaim(ctx, r.pool(), t)
+		}
+		if c != nil && err == nil {
+			err = r.settleClaim(ctx, r.pool(), c, cluster)
+		}
+		return c, err
+	}, nil)
+	if rulesOutClaim(err) { // each further check would put an error into the server's log
+		c, err = nil, nil
+	}
+	r.claim, r.claimCheckedAt = c, time.Now()
+	r.noteVerdict(err)
+	return err
+}
+
+// checkClaim refuses the start of a service whose outbox serves another cluster. Unless the broker and the database
+// answer at once, it leaves that to the relay.
+func (s *service) checkClaim(ctx context.Context, t *preparedTables) error {
+	ctx, cancel := context.WithTimeout(ctx, claimBrokerWait+claimOwnerWait+closeTimeout)
+	defer cancel()
+	brief, cancel := context.WithTimeout(ctx, claimBrokerWait)
+	defer cancel()
+	c, state, err := t.outbox.findClaim(brief, s.pool.Pool(), t.outboxTable)
+	if state.claimant > 0 {
+		err = t.outbox.settleClaim(ctx, s.pool.Pool(), c, s.cluster(brief))
+	}
+	if t.outbox.noteVerdict(err) {
+		return err
+	}
+	return nil
+}
+
+// cluster returns the number of the service's cluster, or 0 if no node answers.
+func (s *service) cluster(ctx context.Context) int64 {
+	cfg := s.opts.Client
+	cfg.OnEvent = nil
+	c, err := oncemq.Dial(ctx, s.urls, &cfg)
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = c.Close(ctx) }() // the socket is closed in any case
+	return received.ClusterOf(c)
 }

@@ -40,8 +40,8 @@ type relay struct {
 	reporter reporter
 	waited   time.Duration // for the database's first answers, since the last prompt one
 
-	hasClaimed bool
-	releaseSQL string // it ends the claim, if that is to end with the relay
+	claim          *claim    // nil if no table can hold it
+	claimCheckedAt time.Time // zero before the first check, and after an error
 
 	passAt   time.Time // when a pass is due even if the poll finds nothing
 	isBehind bool      // new rows are known to be left
@@ -63,7 +63,8 @@ type relay struct {
 // by its DuplicateID. The address must therefore remember IDs (by default for up to 24 h) until a relay runs again.
 //
 // A table serves the cluster of its first relay. A relay of another sends nothing, logs the cure, and makes Add fail.
-// That check needs the inbox's table beside this one, such as oncemq_inbox for oncemq_outbox.
+// The exceptions are that a development node makes no such claim, and that any relay can take the empty outbox of a
+// copied database. That check needs the inbox's table beside this one, such as oncemq_inbox for oncemq_outbox.
 //
 // If the database has a synchronous standby or a semi-synchronous replica, a relay sends a row only once that has it.
 //
@@ -92,7 +93,6 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 		wake, gather = o.owner.news.wake, gatherFor
 	}
 	defer r.courier.close(ctx)
-	defer r.release(ctx)
 	listening.Go(func() { r.listen(ctx, wake) })
 	for isWoken := false; ctx.Err() == nil; {
 		rest := r.poll()
@@ -104,6 +104,7 @@ func (o *Outbox) Relay(ctx context.Context, c *oncemq.Client) error {
 			r.warn("the outbox relay will try again", err)
 			r.courier.close(ctx)
 			r.checked, r.floor, r.passAt = nil, floor{}, time.Time{} // the table or the permissions may have changed
+			r.claimCheckedAt = time.Time{}
 			_ = pause(ctx, rest, nil)
 			continue
 		case r.isBehind, len(r.flowing) > 0:
@@ -148,10 +149,8 @@ func (r *relay) pass(ctx context.Context, expectsRows bool) (moved int, err erro
 		}
 	}
 	t, floor := r.checked, r.floor.seq // a late try may outlast this call
-	if !r.hasClaimed {
-		if err := r.claim(ctx, t); err != nil {
-			return 0, err
-		}
+	if err := r.checkClaim(ctx, t); err != nil {
+		return 0, err
 	}
 	r.courier.renew(ctx)
 	if err := r.tellBroker(ctx, t); err != nil {

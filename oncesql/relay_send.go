@@ -195,8 +195,11 @@ func (c *courier) renew(ctx context.Context) {
 	}
 }
 
+// close does not wait for a broker that is down, because the relay must go on renewing its claim.
 func (c *courier) close(ctx context.Context) {
 	if c.session != nil {
+		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+		defer cancel()
 		_ = c.session.Close(ctx) // if ctx has ended, the client finishes closing in the background
 		c.session = nil
 	}

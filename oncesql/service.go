@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/client/received"
 	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
@@ -42,7 +43,8 @@ type ServiceOptions struct {
 	// CleanAfter is the age at which the inbox forgets a message; see [Inbox.Clean]. With 0, it never does.
 	CleanAfter time.Duration
 	// OnError receives every error that the service recovers from. That of a handler is an *oncemq.ConsumeError. Calls do
-	// not overlap. If OnError is nil, the errors go to Client.Logger or slog.Default().
+	// not overlap. If OnError is nil, the errors go to Client.Logger or slog.Default(), at the debug level for
+	// oncemq.RetryAfter.
 	OnError func(error)
 	// Tracing, if not nil, traces each Send and each call of a handler. It replaces Client.Tracing.
 	Tracing oncemq.Tracer
@@ -66,8 +68,9 @@ const (
 	defaultStopGrace = 8 * time.Second
 )
 
-// NewService returns a service on a pool of database/sql, which it neither changes nor closes. name is that of its
-// inbox and of its subscriptions, so all instances must use the same. urls is as for [oncemq.Dial].
+// NewService returns a service on a pool of database/sql, which it does not close. It changes no setting of that,
+// except SQLite's as in [Inbox.AcceptCrashLoss]. name is that of its inbox and of its subscriptions, so all instances
+// must use the same. urls is as for [oncemq.Dial].
 //
 // NewService checks its arguments, but connects to nothing. For PostgreSQL, open db with oncepgx.Open.
 func NewService(name, urls string, db *sql.DB, opts *ServiceOptions) (*Service[*sql.Tx], error) {
@@ -132,7 +135,8 @@ func (s *service) report(err error) {
 		s.opts.OnError(err)
 		return
 	}
-	cmp.Or(s.opts.Client.Logger, slog.Default()).Warn("oncesql: the service goes on", "service", s.name, "err", err)
+	log := cmp.Or(s.opts.Client.Logger, slog.Default())
+	log.Log(context.Background(), received.LogLevel(err), "oncesql: the service goes on", "service", s.name, "err", err)
 }
 
 // Send stores a message in tx, so that it is sent once if tx commits. tx is that of a handler or of

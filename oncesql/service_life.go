@@ -68,13 +68,14 @@ func (l *life) find(address string) *handler {
 // the service reports each error to ServiceOptions.OnError and tries again, until Stop. ctx limits only the call.
 //
 // Start fails if the database cannot be used within ServiceOptions.Timeout, if the pool is too small for the handlers,
-// or if the outbox serves another cluster. It may then be called again.
+// or if the outbox serves another cluster. It may then be called again. On a copy of another cluster's database, it
+// takes over an empty outbox, after 3 s in which that cluster can show that the database is the original.
 func (s *Service[Tx]) Start(ctx context.Context) error { return s.core.start(ctx) }
 
 func (s *service) start(ctx context.Context) error {
 	t, err := s.prepare(ctx)
 	if err == nil {
-		err = s.checkCluster(ctx, t)
+		err = s.checkClaim(ctx, t)
 	}
 	if err != nil {
 		return err

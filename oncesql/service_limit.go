@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/oncemq/oncemq"
@@ -30,23 +28,38 @@ func (h *handler) lifetime() time.Duration {
 	return h.opts.Timeout + timeoutGrace + max(h.opts.Timeout, defaultTimeout)
 }
 
-// missingLimitsSQL lists the settings by which PostgreSQL ends a transaction that the service has given up, with ? for
-// its milliseconds. They also end a statement whose client has left, because a pooler drops that client's cancellation.
-// The database's own limits stay.
-const missingLimitsSQL = `SELECT s FROM (VALUES
-	(CASE WHEN current_setting('idle_in_transaction_session_timeout') = '0'
-		THEN 'idle_in_transaction_session_timeout=?' END),
-	(CASE WHEN current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%'
-		THEN 'client_connection_check_interval=250'
-		WHEN current_setting('statement_timeout') = '0' THEN 'statement_timeout=?' END)) AS limits (s) WHERE s IS NOT NULL`
+// serverLimit is a setting by which PostgreSQL ends a transaction that the service has given up. With 0 it is off.
+type serverLimit struct {
+	name   string
+	millis int64
+}
 
-// optionsFor returns the options of a transaction whose function has that time limit.
+// checkSocket ends a statement whose client has left. A pooler drops that client's cancellation.
+const checkSocket = "client_connection_check_interval"
+
+// readServerLimits leaves out checkSocket unless the server is sure to support that.
+func readServerLimits(ctx context.Context, q querier) ([]serverLimit, error) {
+	const query = `SELECT name, CAST(setting AS BIGINT) FROM pg_settings
+		WHERE name IN ('idle_in_transaction_session_timeout', 'statement_timeout')
+		OR name = '` + checkSocket + `' AND version() LIKE '%linux%'`
+	return queryAll(ctx, q, func(l *serverLimit) []any { return []any{&l.name, &l.millis} }, query)
+}
+
+// optionsFor returns the options of a transaction whose function has that time limit. The server's own limits stay if
+// they are shorter.
 func (t *preparedTables) optionsFor(level sql.IsolationLevel, limit time.Duration) (o txOptions) {
 	const margin = 5 * time.Second                // so that the service ends it first if it can
 	const most = math.MaxInt32 * time.Millisecond // that servers accept
-	o.Level, o.Idle = level, min(limit, most-margin)+margin
-	for _, setting := range t.limits {
-		o.limits = append(o.limits, strings.Replace(setting, "?", strconv.FormatInt(o.Idle.Milliseconds(), 10), 1))
+	const checkSocketMillis = 250
+	o.Level, o.Idle, o.acceptCrashLoss = level, min(limit, most-margin)+margin, t.outbox.AcceptCrashLoss
+	for _, own := range t.limits {
+		millis := o.Idle.Milliseconds()
+		if own.name == checkSocket {
+			millis = checkSocketMillis
+		}
+		if own.millis == 0 || own.millis > millis {
+			o.limits = append(o.limits, fmt.Sprint(own.name, "=", millis))
+		}
 	}
 	return o
 }

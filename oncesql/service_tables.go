@@ -27,7 +27,7 @@ type serviceTables struct {
 type preparedTables struct {
 	inbox, outboxTable *table
 	outbox             *Outbox
-	limits             []string // as from missingLimitsSQL
+	limits             []serverLimit
 }
 
 // tablesIn returns the inbox, without a consumer, and the outbox that the service has in a kind of database.
@@ -159,7 +159,7 @@ func (s *service) prepareTables(ctx context.Context, db stdPool) (*preparedTable
 	t := &preparedTables{inbox: newTable(database, inbox.Table), outbox: outbox}
 	t.outboxTable = newTable(database, outbox.Table)
 	if database == PostgreSQL {
-		if t.limits, err = queryAll(ctx, db, oneText, missingLimitsSQL); err != nil {
+		if t.limits, err = readServerLimits(ctx, db); err != nil {
 			return nil, classifyOwn(ctx, fmt.Errorf("oncesql: reading the database's settings: %w", err))
 		}
 		if err := s.checkNoOtherTables(ctx, db); err != nil {

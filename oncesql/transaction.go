@@ -25,7 +25,8 @@ var ErrTxEnded = errors.New("oncesql: the database transaction ended before its 
 //     statements after a deadlock on MariaDB, which would otherwise commit one by one. fn may end with Tx.Commit, but
 //     must not end the transaction in any other way. If work may then be committed, the error also matches
 //     oncemq.ErrRejected.
-//   - Its commit waits for PostgreSQL's disk, even if synchronous_commit is off.
+//   - Its commit waits for PostgreSQL's disk, even if synchronous_commit is off. On SQLite, it leaves the connection
+//     with PRAGMA synchronous = EXTRA for that.
 //   - It marks errors as [Classify] does. Return the error from a handler, or pass it to Delivery.Fail.
 //
 // fn should close its sql.Rows, or InTx may return ErrRowsOpen.
@@ -76,10 +77,11 @@ func cachedDialect(ctx context.Context, db *sql.DB) (dialect, error) {
 	return dialectOf[database], err
 }
 
-// txOptions are those of a service's transaction. The zero value leaves everything to the database.
+// txOptions are those of a transaction. The zero value leaves its level and its limits to the database.
 type txOptions struct {
 	backend.Options
-	limits []string // PostgreSQL's settings for Idle, as NAME=VALUE
+	limits          []string // PostgreSQL's settings for Idle, as NAME=VALUE
+	acceptCrashLoss bool
 }
 
 // opening returns what precedes a function. It takes no snapshot, so the function can begin by setting its isolation
@@ -168,7 +170,12 @@ func beginWithin(ctx, limited context.Context, db backend.Pool, d dialect, o txO
 		tx.std.hook.dialect = d
 	}
 	stop := context.AfterFunc(limited, cancel)
-	err = conn.Begin(lasting, o.Options)
+	if d == sqlite && !o.acceptCrashLoss {
+		_, err = conn.Exec(lasting, syncSQLite)
+	}
+	if err == nil {
+		err = conn.Begin(lasting, o.Options)
+	}
 	if !stop() && err == nil {
 		tx.rollback(ctx)
 		err = limited.Err()

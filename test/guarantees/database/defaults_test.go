@@ -163,13 +163,12 @@ func newMariaDBWith(t *testing.T, flag string) database {
 	return openDatabase(t, source{"mysql", dsn + "shop"})
 }
 
-func TestDatabaseThatConfirmsTooEarlyIsRefused(t *testing.T) {
+func TestServerThatConfirmsTooEarlyIsRefused(t *testing.T) {
+	testkit.LongOnly(t)
 	t.Parallel()
-	lite := newDatabase(t, "sqlite")
-	lacking := map[string]database{"PRAGMA synchronous": lite.reopen(t, lite.DSN+"&_pragma=synchronous(normal)")}
-	if testkit.Long() {
-		lacking["innodb_flush_log_at_trx_commit"] = newMariaDBWith(t, "--innodb-flush-log-at-trx-commit=2")
-		lacking["sync_binlog"] = newMariaDBWith(t, "--log-bin")
+	lacking := map[string]database{
+		"innodb_flush_log_at_trx_commit": newMariaDBWith(t, "--innodb-flush-log-at-trx-commit=2"),
+		"sync_binlog":                    newMariaDBWith(t, "--log-bin"),
 	}
 	for setting, db := range lacking {
 		for _, accept := range []bool{false, true} {

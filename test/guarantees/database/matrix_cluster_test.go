@@ -1,114 +1,101 @@
 package database
 
 import (
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/oncemq/oncemq/internal/localcluster"
-	"github.com/oncemq/oncemq/internal/testing/testkit"
 	"github.com/oncemq/oncemq/oncesql"
-	"github.com/oncemq/oncemq/oncesql/oncepgx"
-	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
 // handledRows are those of a service's inbox without the claim on its outbox.
 const handledRows = "oncemq.inbox WHERE consumer <> '#outbox'"
 
 func init() {
-	matrixRows = append(matrixRows, matrixRow{name: "other-cluster", play: servesOneCluster, isFast: true})
+	matrixRows = append(matrixRows,
+		matrixRow{name: "other-cluster", play: servesOneCluster, isFast: true},
+		matrixRow{name: "copied-database", play: startsOnACopy})
 }
 
 // refusal starts the probe's service, and returns why that sends nothing. On a busy machine, only its relay finds out.
 func (p *probe) refusal() (text string) {
+	defer p.kill()
 	if text = p.ask(probeCommand{Do: "start"})().Error; text == "" {
-		p.cell.await("the service is unhealthy", func() bool { return !p.do("health").Database })
-		text = p.ask(probeCommand{Do: "transaction", Steps: steps("send refused g")})().Error
+		text = p.awaitRefusal()
 	}
 	return text
 }
 
+func (p *probe) awaitRefusal() string {
+	p.cell.await("the service is unhealthy", func() bool { return !p.do("health").Database })
+	return p.ask(probeCommand{Do: "transaction", Steps: steps("send refused g")})().Error
+}
+
+func (c *matrixCell) inbox() string { return strings.Replace(c.outbox(), "outbox", "inbox", 1) }
+
+func (c *matrixCell) claimRows() int { return c.db.count(c.inbox() + " WHERE consumer = '#outbox'") }
+
+// relays sends a message to the address, and waits until that has left the outbox.
+func (p *probe) relays(address string) *probe {
+	p.do("transaction", "send "+address+" g")
+	p.cell.await("the message is relayed", func() bool { return p.cell.db.count(p.cell.outbox()) == 0 })
+	return p
+}
+
+// displace makes the claim look as it does in a copy, or after a restart of the server.
+func (c *matrixCell) displace() {
+	must(c.db.Exec("UPDATE " + c.inbox() + " SET handled_at = 1 WHERE consumer = '#outbox' AND id LIKE '%@%'"))
+}
+
+// cure returns the statement that follows those words in an error.
+func cure(t testing.TB, text, words string) string {
+	t.Helper()
+	found := regexp.MustCompile(words + `.*, run: (DELETE FROM .*)`).FindStringSubmatch(text)
+	if found == nil {
+		t.Fatalf("no statement follows %q in %q", words, text)
+	}
+	return found[1]
+}
+
+// The cell's own broker is a development node.
 func servesOneCluster(c *matrixCell) {
-	other, out := *c, newName()
-	other.b = newBrokerFor(c.T, 10*testkit.Patience)
-	sends := func(p *probe, total int) *probe {
-		p.do("transaction", "send "+out+" g")
-		c.await("the message is relayed", func() bool { return p.cell.b.depth(out) == total && c.db.count(c.outbox()) == 0 })
-		return p
-	}
-	first := sends(c.startProbe(probeConfig{}), 1)
-	second := other.newProbe(probeConfig{})
-	text := second.refusal()
-	second.kill()
-	cure := regexp.MustCompile(`DELETE FROM .*'`).FindString(text)
-	want(c, text+" has the cure", cure != "", true)
-	sends(first, 2)
+	owner, out := probeConfig{Broker: newProductionNode(c.T).url}, newName()
+	developer := c.startProbe(probeConfig{}).relays(out)
+	want(c, "rows of a development node's claim", c.claimRows(), 0)
+	void := "INSERT INTO " + c.inbox() + " VALUES ('#outbox', '" + strings.TrimPrefix(c.outbox(), "oncemq.") + "', -5)"
+	must(c.db.Exec(void))
 
-	// A development cluster's claim ends with its relay, unless that crashes.
+	first := c.startProbe(owner)
+	c.await("the outbox is claimed", func() bool { return c.claimRows() == 2 })
+	cure(c, developer.awaitRefusal(), "serves another cluster")
+	developer.kill()
+	first.relays(out)
+	c.displace()
+	c.await("the place is renewed", func() bool { return c.db.count(c.inbox()+" WHERE handled_at = 1") == 0 })
+	first.kill()
+
+	// All languages must agree that this is the original, although its cluster's relay is gone.
+	inGo := must(oncesql.NewService("other", c.b.URLs(), c.db.DB, nil))
+	cure(c, refusalOf(c.T, inGo), "serves another cluster")
+	must(c.db.Exec(cure(c, c.newProbe(probeConfig{}).refusal(), "serves another cluster")))
+	c.startProbe(probeConfig{}).relays(out)
+	want(c, "messages at the development node", c.b.depth(out), 2)
+}
+
+func startsOnACopy(c *matrixCell) {
+	owner, out := probeConfig{Broker: newProductionNode(c.T).url}, newName()
+	first := c.startProbe(owner)
+	c.await("the outbox is claimed", func() bool { return c.claimRows() == 2 })
 	first.do("stop")
-	sends(other.startProbe(probeConfig{}), 1).kill()
-	third := c.newProbe(probeConfig{})
-	want(c, "the refusal after a crash", strings.Contains(third.refusal(), cure), true)
-	third.kill()
-	must(c.db.Exec(cure))
-	sends(c.startProbe(probeConfig{}), 3)
-}
+	c.newProbe(probeConfig{NoRelay: true}).do("transaction", "send "+out+" g")
+	c.displace()
 
-// startClaimant starts a service that runs until the test ends, and so keeps any claim that it makes.
-func startClaimant(t *testing.T, url, dsn string, opts oncesql.ServiceOptions) error {
-	s := must(oncepgx.NewService("shop", url, dsn, &opts))
-	t.Cleanup(func() { check(s.Stop(t.Context())) })
-	return s.Start(t.Context())
-}
-
-func TestAClaimOnAnOutboxOutlastsARestoreButNotANewCluster(t *testing.T) {
-	testkit.LongOnly(t)
-	t.Parallel()
-	dir, db, addresses := t.TempDir(), newDatabase(t, "pgx"), must(localcluster.FreeAddrs(3))
-	data, config, backup := filepath.Join(dir, "data"), filepath.Join(dir, "node.yaml"), filepath.Join(dir, "backup")
-	check(os.WriteFile(config, fmt.Appendf(nil, "data: %s\nlisten: %s\nadmin: %s\npeer-listen: %s\ndisk-reserve: 16MiB\n",
-		data, addresses[0], addresses[1], addresses[2]), 0o600))
-	node := localcluster.Process{Args: []string{cluster.Binary(t), "serve", "-c", config}, Log: filepath.Join(dir, "log")}
-	t.Cleanup(func() { check(node.Stop(syscall.SIGKILL)) })
-	run := func(args ...string) {
-		_, text, err := cluster.Run(t, "a-long-password", append(args, "-c", config)...)
-		want(t, text, err, nil)
-	}
-	replace := func(prepare ...string) {
-		check(errors.Join(node.Stop(syscall.SIGTERM), os.RemoveAll(data)))
-		run(prepare...)
-		check(node.Start())
-		run("check", "ready", "--wait", "2m")
-	}
-	create := func() {
-		replace("cluster", "init")
-		run("user", "add", "shop", "--role", "client", "--password-file", "-")
-	}
-	url := "amqp://shop:a-long-password@" + addresses[0]
-
-	create()
-	check(startClaimant(t, url, db.DSN, oncesql.ServiceOptions{}))
-	until("the outbox is claimed", func() bool { return db.count("oncemq.inbox") == 1 })
-	run("backup", "create", backup)
-	replace("backup", "restore", backup, "--data", data)
-	check(startClaimant(t, url, db.DSN, oncesql.ServiceOptions{NoRelay: true}))
-	create()
-	wantErrorText(t, startClaimant(t, url, db.DSN, oncesql.ServiceOptions{NoRelay: true}), "serves another cluster")
-}
-
-func TestAClaimOnAnOutboxOutlastsTheDataOfADevelopmentNode(t *testing.T) {
-	testkit.LongOnly(t)
-	t.Parallel()
-	nodes, db := cluster.Start(t, 1), newDatabase(t, "pgx")
-	check(startClaimant(t, nodes.URLs(), db.DSN, oncesql.ServiceOptions{}))
-	until("the outbox is claimed", func() bool { return db.count("oncemq.inbox") == 1 })
-	nodes.Nodes[0].Stop(syscall.SIGTERM)
-	check(os.RemoveAll(nodes.Nodes[0].Dir))
-	nodes.Nodes[0].StartAndWait()
-	check(startClaimant(t, nodes.URLs(), db.DSN, oncesql.ServiceOptions{NoRelay: true}))
+	text := c.newProbe(probeConfig{}).refusal()
+	want(c, text+" has the warning", strings.Contains(text, "may also be the original"), true)
+	cure(c, text, "To send")
+	must(c.db.Exec(cure(c, text, "To drop")))
+	second := c.startProbe(probeConfig{})
+	c.await("the claim is gone", func() bool { return c.claimRows() == 0 })
+	second.relays(out)
+	want(c, "messages at the development node", c.b.depth(out), 1)
 }

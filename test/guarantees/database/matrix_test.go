@@ -229,7 +229,7 @@ type probe struct {
 }
 
 func (c *matrixCell) newProbe(config probeConfig) *probe {
-	config.Way, config.Broker, config.Queue = c.way.name, c.b.URLs(), c.queue
+	config.Way, config.Broker, config.Queue = c.way.name, cmp.Or(config.Broker, c.b.URLs()), c.queue
 	config.Database = cmp.Or(config.Database, c.url.String())
 	cmd := c.way.command(c.T, string(must(json.Marshal(config))))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -87,6 +87,7 @@ func TestSendAllTakesFewRoundTripsWithDatabaseSQL(t *testing.T) {
 	})
 }
 
+// It polls four times a second, and reads the claim on its outbox once.
 func TestAnIdleGoServiceRunsOneStatementForEachPoll(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
@@ -99,7 +100,7 @@ func TestAnIdleGoServiceRunsOneStatementForEachPoll(t *testing.T) {
 	cluster.Hold(2 * time.Second)
 	before, began := m.statements.Load(), time.Now()
 	cluster.Hold(10 * time.Second)
-	wantBetween(t, "statements a second", float64(m.statements.Load()-before)/time.Since(began).Seconds(), 0.1, 5)
+	wantBetween(t, "statements a second", float64(m.statements.Load()-before)/time.Since(began).Seconds(), 0.1, 5+1)
 }
 
 func TestGoServiceNotifiesOnlyAfterItsCommitAndWithoutARelay(t *testing.T) {
