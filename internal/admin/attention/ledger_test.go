@@ -165,7 +165,7 @@ func (l *ledger) judgeStop(at moment) verdict {
 	var v verdict
 	failing, busy := map[string]bool{}, map[string]bool{}
 	for _, e := range l.open {
-		if (l.serial || (l.retryFor && l.workers > 0)) && e.group != "" {
+		if (l.serial || l.workers > 0) && e.group != "" {
 			failing[e.group] = failing[e.group] || e.failed
 			busy[e.group] = busy[e.group] || (l.serial && e.holder != nil)
 		}

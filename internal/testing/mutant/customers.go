@@ -15,14 +15,17 @@ var (
 	OldestLosesItsHalf = define("oldest-loses-its-half", "C30", byWorkers|byCustomers,
 		in("broker/state backlog.takeTurn").after(`bl.subscriptions.markPosition(s)`, `t.roundNext = true`))
 	// QuietRetryGoesByAge makes a quiet group's retry wait for the whole backlog.
-	QuietRetryGoesByAge = define("quiet-retry-goes-by-age", "C30", byWorkers,
+	QuietRetryGoesByAge = define("quiet-retry-goes-by-age", "C30", byWorkers|byCustomers,
 		in("broker/state backlog.retryInTurn").always(`s.retries.countDue() == 0`))
 	// TurnIgnoresOwner gives a group its turn while another consumer has one of its messages.
-	TurnIgnoresOwner = define("turn-ignores-owner", "C30", byWorkers,
+	TurnIgnoresOwner = define("turn-ignores-owner", "C30", byWorkers|byCustomers,
 		in("broker/state backlog.mayHaveTurn").always(`bl.mayReceive(l, s.groups.byID[first.group])`))
 	// SettingEndsOrder lets a group go on during a back-off under a policy's own schedule.
 	SettingEndsOrder = define("setting-ends-order", "C30", byCustomers,
 		in("broker/state policyTable.groupsWait").and(`pt.rulesOf(a).keepsOrder`, `pt.rulesOf(a).redelivery.atOnce > 0`))
+	// LimitEndsPauses retries without a pause under max-failures alone.
+	LimitEndsPauses = define("limit-ends-pauses", "C33", byCustomers,
+		in("broker/state rules.completeSchedule").before(`limit := r.maxFailures`, `return`))
 	// DelayKeepsTenAttempts makes a dead letter at the tenth failure under redelivery-delay alone.
 	DelayKeepsTenAttempts = define("delay-keeps-ten-attempts", "C33", byCustomers,
 		in("broker/state rules.completeSchedule").never(`r.redelivery.delay != 0`))

@@ -23,13 +23,19 @@ func (w *workload) startCustomers() {
 	if !w.cfg.Customers || w.knobs.firstLevel != 0 {
 		return
 	}
-	switch w.cfg.Seed % 4 {
+	switch w.cfg.Seed % 7 {
 	case 0:
 		w.startBusyCustomer()
 	case 1:
 		w.startFailingCustomer()
 	case 2:
 		w.startHangingCustomer()
+	case 3:
+		w.startRivalWorkers()
+	case 4:
+		w.startQuietFailure()
+	case 5:
+		w.startLimitAlone()
 	default:
 		w.startTunedRetries()
 	}
@@ -77,6 +83,76 @@ func (w *workload) startBusyCustomer() {
 			}
 		}
 		w.jobs = append(w.jobs, c)
+	})
+}
+
+// startRivalWorkers lets two workers read two busy groups. A group's turn must wait while the other worker has it.
+func (w *workload) startRivalWorkers() {
+	w.storeBacklog(slices.Repeat([]string{"busy", "rival"}, 120), func() {
+		for _, name := range []string{"first", "second"} {
+			c := w.newWorker(name)
+			c.handle = func(_ *client.Delivery, m *message) {
+				if c.k.breaks == 0 { // or the message may have been taken away
+					w.checker.checkSerial(name, m)
+				}
+			}
+			w.jobs = append(w.jobs, c)
+		}
+	})
+}
+
+// startQuietFailure fails a quiet customer's first attempt behind a backlog. Its retry must not wait for all of that.
+func (w *workload) startQuietFailure() {
+	const backlog, briefly = 220, 50 * time.Millisecond
+	w.storeBacklog(append(slices.Repeat([]string{"busy"}, backlog), "quiet"), func() {
+		c := w.newWorker("worker")
+		var ofBusy, ofQuiet int
+		var lastCall time.Duration
+		wasBrief := false // the retries owe the others three times as long as the failure took
+		c.failed = func(*message, time.Duration) { wasBrief = w.checker.logTime-lastCall < briefly }
+		c.mustFail = func(m *message) bool {
+			if m.group == "busy" {
+				ofBusy++
+				lastCall = w.checker.logTime
+				return false
+			}
+			if ofQuiet++; ofQuiet == 2 && wasBrief && c.k.breaks == 0 {
+				w.count("quiet retry behind a backlog")
+				if ofBusy == backlog {
+					w.fail("K4", "the retry of %s has waited for a whole backlog", m.about())
+				}
+			}
+			return ofQuiet == 1
+		}
+		w.jobs = append(w.jobs, c)
+	})
+}
+
+// startLimitAlone fails a message under max-failures alone. The failures from the tenth on must pause.
+func (w *workload) startLimitAlone() {
+	const atOnce, shortestPause = 10, 800 * time.Millisecond
+	start := func() {
+		c := w.newWorker("worker")
+		var failures int
+		var failedAt time.Duration
+		c.failed = func(_ *message, at time.Duration) { failures, failedAt = failures+1, at }
+		c.mustFail = func(m *message) bool {
+			if failures < atOnce {
+				return true
+			}
+			w.count("pause under max-failures alone")
+			if pause := w.checker.logTime - failedAt; pause < shortestPause-time.Millisecond {
+				w.fail("K2", "%s came again %v after its tenth failure", m.about(), pause)
+			}
+			return false
+		}
+		w.jobs = append(w.jobs, c)
+	}
+	limit := []command.PolicyValue{{Setting: command.MaxFailures, Number: 50}}
+	w.order(&command.PolicyPut{Pattern: customers, Values: limit}, func() {
+		if !w.windingDown {
+			w.storeBacklog([]string{"failing"}, start)
+		}
 	})
 }
 

@@ -167,7 +167,7 @@ func (m *message) byProducer() (key string, ok bool) {
 
 // watchTime tracks the log's time, which never goes back. TTLs and delays are measured in it.
 func (w *checker) watchTime(n *node) {
-	if !w.knobs.traits && !w.knobs.features && !w.hasSlowSweeps() {
+	if !w.knobs.traits && !w.knobs.features && !w.cfg.Customers && !w.hasSlowSweeps() {
 		return
 	}
 	steady := n.step.Machine().SteadyTime()
