@@ -398,4 +398,8 @@ const (
 	SettingsKeepSafeRetries Feature = Level12
 	// WorkersShareGroups means that Allow may have Handlers.
 	WorkersShareGroups Feature = Level12
+	// RatesAreLimited lets a policy have max-rate and group-rate.
+	RatesAreLimited Feature = Level12
+	// SubscriptionsHavePolicies applies a policy with the pattern topic::name to the subscriptions of that name.
+	SubscriptionsHavePolicies Feature = Level12
 )

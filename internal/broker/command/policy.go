@@ -81,11 +81,18 @@ const (
 	// OnDeadLetter determines what happens to a grouped message that has failed for good. It is one of the DeadLetter
 	// constants.
 	OnDeadLetter
+	// MaxRate limits the deliveries of a queue or subscription, and GroupRate those of each of its groups (C34). Both are
+	// a Rate.
+	MaxRate
+	GroupRate
 	settingEnd // one past the last
 )
 
 // RetrySettings lists the settings for which RetryFor supplies values. It must not be modified.
 var RetrySettings = []Setting{MaxFailures, RedeliveryDelay, RedeliveryMultiplier, MaxRedeliveryDelay, RedeliveryJitter}
+
+// SubscriptionSettings lists the settings that the policy of a subscription can have. It must not be modified.
+var SubscriptionSettings = []Setting{StallTime, MaxInFlight, MaxRate, GroupRate}
 
 // The values of Groups.
 const (
@@ -133,6 +140,7 @@ const (
 	SettingFlag                      // true or false, stored as 1 or 0
 	SettingChoice                    // one of SettingInfo.Choices, stored as its index
 	SettingText                      // up to MaxSettingText bytes of UTF-8
+	SettingRate                      // a Rate
 )
 
 // MaxSettingText is the longest text value, in bytes.
@@ -297,6 +305,14 @@ var Settings = []SettingInfo{
 		Setting: OnDeadLetter, Name: "on-dead-letter", Level: Level11, Kind: SettingChoice, Max: 1,
 		Choices: []string{"move", "hold"},
 		Doc:     "move a dead letter away, or hold it at the head of its group, which makes groups serial",
+	},
+	{
+		Setting: MaxRate, Name: "max-rate", Level: Level12, Kind: SettingRate, Max: maxRate,
+		Doc: "most deliveries of a queue or subscription in a period, such as 100/s or 10/5m; 0 means no limit",
+	},
+	{
+		Setting: GroupRate, Name: "group-rate", Level: Level12, Kind: SettingRate, Max: maxRate,
+		Doc: "most deliveries of each message group in a period, such as 20/s or 5000/h; 0 means no limit",
 	},
 }
 

@@ -6,7 +6,7 @@ import "testing"
 func TestEachSettingHasItsRowAndItsLevel(t *testing.T) {
 	firstOfLevel := map[Setting]uint32{
 		MaxMessages: Level1, StampSender: Level5, QueueOf: Level6, SubscriptionExpiry: Level8, Groups: Level9,
-		StallTime + 1: Level11,
+		StallTime + 1: Level11, MaxRate: Level12,
 	}
 	var want uint32
 	for s := MaxMessages; s < settingEnd; s++ {

@@ -25,6 +25,13 @@ func PolicyApplies(level uint32, policy, address string) bool {
 	return covers(policy, address)
 }
 
+// CutSubscription splits the pattern of a policy into that of the addresses and the name of a subscription. A pattern
+// without :: is returned as it is.
+func CutSubscription(policy string) (addresses, subscription string) {
+	addresses, subscription, _ = strings.Cut(policy, "::")
+	return addresses, subscription
+}
+
 func isDeadLetterQueue(name string) bool {
 	return len(name) > len(DeadLetterPrefix) && strings.HasPrefix(name, DeadLetterPrefix)
 }

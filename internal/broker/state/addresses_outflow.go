@@ -93,8 +93,8 @@ func (ad *addressTable) isLiveWork(name string) bool {
 			return false
 		}
 		r := ad.policies.rulesOf(a)
-		isWatched := !r.unwatched && r.whenFull != command.FullRing
-		if len(a.queue.links) > 0 || (isWatched && (a.traffic.Consumed > 0 || r.stallSeconds > 0)) {
+		isWatched := !r.limits().isUnwatched() && r.whenFull != command.FullRing
+		if len(a.queue.links) > 0 || (isWatched && (a.traffic.Consumed > 0 || r.limits().stallTime() > 0)) {
 			return true
 		}
 		name = r.expiryAddress

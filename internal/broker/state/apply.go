@@ -176,7 +176,9 @@ func (m *Machine) endEntry() []command.Effect {
 	m.flush()
 	memory := m.totals.capacity.budget
 	m.members.updateCapacity()
-	if m.totals.capacity.budget != memory && m.cluster.has(command.SerialGroups) {
+	// Whether paces fill their memory depends on other subscriptions too.
+	mayResume := len(m.dispatcher.stopped) > 0 && m.cluster.has(command.RatesAreLimited)
+	if mayResume || (m.totals.capacity.budget != memory && m.cluster.has(command.SerialGroups)) {
 		m.dispatcher.followBudget()
 	}
 	m.addresses.unthrottle()
@@ -305,6 +307,7 @@ func (m *Machine) changeTick(*command.Tick, *plan) {
 // runTimers handles the timers that are due, for about the given number of steps. Every entry handles a few and
 // a Tick handles more, so a million messages that expire at once do not stall clients.
 func (m *Machine) runTimers(steps int) {
+	m.dispatcher.runPacers(m.entry.steps + steps) // with steps of its own, because a late slot is lost
 	limit := m.entry.steps + steps
 	m.sessions.expireSessions(limit)
 	m.endpoints.endHung(limit)

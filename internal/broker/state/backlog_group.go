@@ -33,13 +33,14 @@ type group struct {
 	marked bool   // is in dirty.groups
 	// closed is true if the last delivered message was marked as the end of the group, or went to a worker.
 	closed     bool
+	paced      bool   // it waits for group-rate (dispatcher_rate.go)
 	owner      uint64 // ID of the owning link, lockedGroup or 0; an ended link stays the owner until held is 0
 	assignment uint64 // the value of groups.lastAssignment when it got its owner
 	held       uint32 // number of the group's deliveries that links hold, or that lock it during a back-off
 	backoffs   uint32 // how many of those are in back-off while a link owns the group
 	// waiting holds the group's indexed messages. first is the sequence number of the first of them, or 0 if
 	// there is none; it may be stale. The group is sorted by first in the heap listedIn, which belongs to its
-	// owner's link.groups or to groups.orphaned.
+	// owner's link.groups, or is groups.orphaned or groups.paced.
 	waiting   waitHeap
 	first     uint64
 	listedIn  *timers.Heap[*group]
@@ -76,6 +77,7 @@ type groups struct {
 	// in its group's heap instead, or in looseRetries if it has no group.
 	unowned, looseRetries seqnum.Set
 	orphaned              groupHeaps          // groups that have waiting messages but no live owner
+	paced                 timers.Heap[*group] // paced groups that have waiting messages, whatever their owner
 	byAge                 timers.Heap[*group] // groups that a link owns, oldest assignment first
 	locked                int                 // number of groups with the owner lockedGroup
 	backingOff            int                 // number of groups whose backoffs are not 0
@@ -187,9 +189,12 @@ func (bl *backlog) joinHeldGroups(s *subscription) {
 }
 
 // mayReceive reports whether l may receive the next message of g: either l owns g and none of it is in back-off, or
-// g has no live owner and nothing in flight. It is true if g is nil.
+// g has no live owner and nothing in flight. It is true if g is nil, and false while g is paced.
 func (bl *backlog) mayReceive(l *link, g *group) bool {
-	return g == nil || (g.owner == l.id && g.backoffs == 0) || (g.held == 0 && !bl.links.isLive(g.owner))
+	if g == nil || g.paced {
+		return g == nil
+	}
+	return (g.owner == l.id && g.backoffs == 0) || (g.held == 0 && !bl.links.isLive(g.owner))
 }
 
 // groupAllows reports whether a waiting message has no group, or a group that l may receive from. Callers skip
@@ -317,7 +322,7 @@ func (gs *groups) needsRecord(g *group) bool {
 func (bl *backlog) deleteGroupRecord(s *subscription, g *group) {
 	if g.stored {
 		g.stored = false
-		bl.writer.deleteGroupKey(s, g.id)
+		bl.writer.deleteGroupKey(keys.Group, s, g.id)
 	}
 }
 
@@ -393,7 +398,7 @@ func (bl *backlog) flushGroups() {
 		if gs := at.subscription.groups; gs == nil || gs.byID[g.id] != g || !gs.needsRecord(g) {
 			continue
 		}
-		bl.writer.keyBuf = keys.AppendGroup(bl.writer.keyBuf[:0], bl.writer.group, at.subscription.id, g.id)
+		bl.writer.keyBuf = keys.AppendGroup(bl.writer.keyBuf[:0], bl.writer.group, keys.Group, at.subscription.id, g.id)
 		bl.writer.valueBuf = putBools(putUint(putUint(bl.writer.valueBuf[:0], g.owner), g.assignment), g.closed)
 		bl.writer.valueBuf = putSpans(bl.writer.valueBuf, at.subscription.groups.passed[g.id])
 		bl.writer.save(g.stored, bl.writer.keyBuf, bl.writer.valueBuf)

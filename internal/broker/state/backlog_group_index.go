@@ -62,8 +62,8 @@ func (bl *backlog) indexReturned(s *subscription, seq uint64) {
 	}
 }
 
-// indexMessage puts a message in its group's heap if it is a due retry, or if the group has a live owner or deliveries
-// in flight. Any other goes in one of the sets.
+// indexMessage puts a message in its group's heap if it is a due retry, or if the group is paced, or has a live owner
+// or deliveries in flight. Any other goes in one of the sets.
 func (bl *backlog) indexMessage(s *subscription, seq uint64, code uint32) {
 	code = s.waitsAs(seq, code)
 	switch g, isRetry := s.groups.byID[code>>1], s.retries.isDue(seq); {
@@ -71,7 +71,7 @@ func (bl *backlog) indexMessage(s *subscription, seq uint64, code uint32) {
 		s.groups.looseRetries.Add(seq)
 	case isRetry:
 		bl.pushToGroup(s, bl.ensureGroup(s, code), seq)
-	case g != nil && (g.held > 0 || bl.links.isLive(g.owner)):
+	case g != nil && (g.paced || g.held > 0 || bl.links.isLive(g.owner)):
 		bl.pushToGroup(s, g, seq)
 	default:
 		s.groups.unowned.Add(seq)
@@ -102,7 +102,7 @@ func (bl *backlog) pushToGroup(s *subscription, g *group, seq uint64) {
 }
 
 // enqueueGroup puts g in its owner's heap, or in the heap of orphaned groups if it has no live owner. A group
-// without waiting messages is in neither, and is deleted if it has no owner and nothing in flight.
+// without waiting messages is in neither, and is deleted if it has no owner, has nothing in flight, and is not paced.
 func (bl *backlog) enqueueGroup(s *subscription, g *group) {
 	heaps := &s.groups.orphaned
 	if l := bl.links.byID[g.owner]; l != nil && bl.links.isLive(l.id) {
@@ -114,12 +114,14 @@ func (bl *backlog) enqueueGroup(s *subscription, g *group) {
 // listGroup is like enqueueGroup, for the given heaps.
 func (s *subscription) listGroup(g *group, heaps *groupHeaps) {
 	to := &heaps.attempts
-	if s.retries.isDue(g.first) {
+	if g.paced {
+		to = &s.groups.paced
+	} else if s.retries.isDue(g.first) {
 		to = &heaps.retries
 	}
 	s.groups.blocked -= uint64(g.blocked)
 	g.blocked = 0
-	if g.held > 0 || heaps != &s.groups.orphaned {
+	if g.paced || g.held > 0 || heaps != &s.groups.orphaned {
 		g.blocked = uint32(len(g.waiting.numbers))
 	}
 	s.groups.blocked += uint64(g.blocked)
@@ -133,7 +135,7 @@ func (s *subscription) listGroup(g *group, heaps *groupHeaps) {
 	}
 	to.Update(g, true)
 	g.listedIn = nil
-	if g.owner == 0 && g.held == 0 {
+	if g.owner == 0 && g.held == 0 && !g.paced {
 		delete(s.groups.byID, g.id)
 	}
 }
@@ -302,6 +304,7 @@ func (bl *backlog) clearGroupIndex(s *subscription) {
 		}
 	}
 	gs.unowned, gs.looseRetries = seqnum.Set{}, seqnum.Set{}
+	gs.paced = timers.Heap[*group]{}
 	gs.blocked = 0
 	for _, l := range s.links {
 		l.groups = groupHeaps{}
@@ -315,5 +318,5 @@ func (bl *backlog) clearGroupIndex(s *subscription) {
 		g.heapIndex[0] = 0
 	}
 	copy(gs.scan, s.address.nextSeq)
-	bl.entry.steps += (len(gs.byAge.Items) + gs.locked) / passedPerStep
+	bl.entry.steps += (len(gs.byAge.Items) + gs.locked + bl.subscriptions.pacedGroups(s)) / passedPerStep
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 )
@@ -203,8 +204,15 @@ func (c *chaos) replayStep(*peer) *command.ReplayStep {
 
 func (c *chaos) policyPut(*peer) *command.PolicyPut {
 	put := &command.PolicyPut{Pattern: c.pattern()}
+	ofSubscription := c.trait("policies of subscriptions", 20)
+	if ofSubscription {
+		put.Pattern += "::" + pick(c, "n", "n0", "n1")
+	}
 	put.Expects = c.expectation(c.m.policies.fingerprint(put.Pattern))
 	for _, info := range command.Settings {
+		if ofSubscription && !slices.Contains(command.SubscriptionSettings, info.Setting) && c.chance(98) {
+			continue
+		}
 		alone := &command.PolicyPut{Values: []command.PolicyValue{{Setting: info.Setting}}}
 		if command.LevelOf(alone) <= c.m.cluster.level.number && c.trait(info.Name, 25) {
 			put.Values = append(put.Values, c.policyValue(info))

@@ -353,6 +353,8 @@ func (c *chaos) policyValue(info command.SettingInfo) command.PolicyValue {
 	case command.RedeliveryDelay, command.MaxRedeliveryDelay, command.DefaultTTL, command.MaxTTL,
 		command.DuplicateRetention, command.SettleTimeout, command.SubscriptionExpiry, command.RetryFor, command.StallTime:
 		return number(s, uint64(c.amount(4)*1500))
+	case command.MaxRate, command.GroupRate:
+		return number(s, uint64(onlyIf(c.chance(80), command.NewRate(pick[uint64](c, 1, 3, 50, 5000), 1000))))
 	case command.History:
 		return number(s, pick[uint64](c, 0, 1500, 6000, 60_000, hour, hour))
 	case command.DeadLetterAddress, command.ExpiryAddress, command.QueueOf:

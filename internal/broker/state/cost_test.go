@@ -49,6 +49,16 @@ func TestCountedMemoryCoversRealUse(t *testing.T) {
 				b.tick(1)
 			}
 		}},
+		{"groups that wait for their rate", func(b *testBroker) {
+			p := b.connect(1, "c")
+			p.policy("q", perPeriod(command.GroupRate, 1, hour))
+			p.receiver(1, "q", 0)
+			p.declare(1, command.OneHandler, many)
+			for i := range many / 1000 {
+				p.post("q", backlogOf(fmt.Sprint(i, "g"), 1000, 1)...)
+				p.settle(1, command.Accepted, b.refs()...)
+			}
+		}},
 		{"dead letters", func(b *testBroker) {
 			p := b.connect(1, "c")
 			p.receiver(1, "q", many)

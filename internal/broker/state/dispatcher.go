@@ -113,7 +113,7 @@ func (dp *dispatcher) unassign(l *link, di uint32) {
 	l.sub.inFlight--
 	l.sub.heldBytes -= uint64(dp.store.messages.At(dp.deliveries.records.At(di).message).size & sizeMask)
 	dp.backlog.leaveGroup(l.sub, di)
-	if dp.policies.exclusive(l.sub) || dp.policies.limitsInFlight(l.sub.address) {
+	if dp.policies.exclusive(l.sub) || dp.policies.limitsInFlight(l.sub) {
 		// other links may have waited for this delivery to end
 		dp.subscriptions.requestDispatch(l.sub)
 	}

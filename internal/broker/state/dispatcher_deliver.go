@@ -34,8 +34,7 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 		return true
 	}
 	// While an ended link's deliveries are being returned, newer messages must not overtake them.
-	if s.returning > 0 || s.paused() || dp.policies.awaitsRetry(s) || dp.stopsForLocks(s) ||
-		dp.policies.atInFlightLimit(s) {
+	if s.returning > 0 || s.paused() || dp.policies.awaitsRetry(s) || dp.atLimit(s) {
 		return false
 	}
 	ready := s.ready
@@ -70,6 +69,11 @@ func (dp *dispatcher) canDispatch(s *subscription) bool {
 		}
 	}
 	return false
+}
+
+// atLimit reports whether memory, max-in-flight or max-rate keeps s from delivering another message.
+func (dp *dispatcher) atLimit(s *subscription) bool {
+	return dp.stopsForLocks(s) || dp.policies.atInFlightLimit(s) || dp.subscriptions.atRateLimit(s)
 }
 
 // withRestricted returns the next message for l. seq and ok describe the next unrestricted message; an earlier
@@ -130,7 +134,7 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 	var last load
 	for tried, carry := 0, 0; used < budget && len(s.ready) > 0 && tried < len(s.ready); {
 		switch {
-		case dp.stopsForLocks(s), dp.policies.atInFlightLimit(s):
+		case dp.atLimit(s):
 			return used
 		case exclusive:
 			active := s.activeLink()
@@ -189,6 +193,9 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 			used += further
 			continue
 		}
+		if dp.postponeOutsider(s, seq) {
+			continue
+		}
 		dp.dispatchTo(s, l, seq)
 		if s.ready[at] != l && dp.cluster.has(command.WokenLinksStayReady) {
 			at = s.readyFrom(l.id) // a new group has pushed out an old one, which has woken the links that waited for it
@@ -207,7 +214,8 @@ func (dp *dispatcher) dispatchToLinks(s *subscription, budget int) (used int) {
 // balances reports whether the link that holds the fewest deliveries goes first; see links_load.go.
 func (dp *dispatcher) balances(s *subscription) bool {
 	hasSerialGroups := s.groups != nil && dp.policies.serial(s.address) && dp.cluster.has(command.LightestLinkFirst)
-	return hasSerialGroups || dp.policies.limitsInFlight(s.address) || (s.groups != nil && s.workers > 0)
+	x := dp.policies.limitsOf(s)
+	return hasSerialGroups || x.maxInFlight != 0 || x.maxRate != 0 || (s.groups != nil && s.workers > 0)
 }
 
 // setAside takes a chosen message out of the way if it has expired or is not due yet, and reports whether it did.
@@ -312,6 +320,7 @@ func (dp *dispatcher) dispatchTo(s *subscription, l *link, seq uint64) {
 	if mi == 0 {
 		panic("state: the message chosen for dispatch does not exist")
 	}
+	dp.takeSlots(s, mi)
 	code := s.waitsAs(seq, dp.store.groupCode(mi))
 	ignoresGroups := !s.grouping() && !l.shares
 	if code != 0 && (ignoresGroups || dp.deliveries.excluded[dp.deliveries.of(s, mi)].n > 0) {

@@ -32,16 +32,17 @@ func (dp *dispatcher) dispatchAll(budget int) {
 	dp.backlog.lookAhead(min(budget, dp.entry.scanBudget))
 }
 
-// stopsForLocks reports whether s must deliver nothing because of backlog.locksFillMemory, and tells followBudget.
+// stopsForLocks reports whether s must deliver nothing because its waiting groups fill their part of the memory,
+// and tells followBudget.
 func (dp *dispatcher) stopsForLocks(s *subscription) bool {
-	stops := dp.backlog.locksFillMemory(s)
+	stops := dp.backlog.locksFillMemory(s) || dp.subscriptions.pacesFillMemory(s)
 	if stops && !slices.Contains(dp.stopped, s) {
 		dp.stopped = append(slices.DeleteFunc(dp.stopped, (*subscription).unreachable), s)
 	}
 	return stops
 }
 
-// followBudget stops or resumes subscriptions after an entry that has changed the memory budget.
+// followBudget stops or resumes subscriptions after an entry that may have changed their part of the memory.
 func (dp *dispatcher) followBudget() {
 	for _, s := range dp.stopped {
 		dp.subscriptions.requestDispatch(s)

@@ -45,6 +45,12 @@ func (m *Machine) dumpGroups(p func(string, ...any), s *subscription) {
 			p("    sorted up to %x: %x", x.end&seqnum.CounterMask, slices.Collect(x.messages.From(0)))
 		}
 	}
+	for _, ofGroups := range []bool{false, true} {
+		if x := m.subscriptions.pacerOf(s, ofGroups); x != nil {
+			p("    paces %+v, waiting %x, free %x, due %d", x.paces, slices.Collect(x.waiting.From(0)),
+				slices.Collect(x.free.From(0)), x.due)
+		}
+	}
 	gs := s.groups
 	if gs == nil {
 		return
@@ -156,11 +162,12 @@ func (m *Machine) verifyGroups(s *subscription) error {
 			}
 		}
 	}
-	known, blocked := 0, uint64(0)
+	known, blocked, pacer := 0, uint64(0), m.subscriptions.pacerOf(s, true)
 	for id, g := range gs.byID {
 		blocked += uint64(g.blocked)
 		if g.id != id || g.held != count[id] || g.backoffs != backoffs[id] ||
-			g.owner == 0 && (g.held > 0 || g.first == 0) || g.marked ||
+			g.owner == 0 && (g.held > 0 || g.first == 0 && !g.paced) || g.marked ||
+			g.paced != (pacer != nil && pacer.paces[id].waits) || g.first != 0 && g.paced != (g.listedIn == &gs.paced) ||
 			g.stored != (g.owner != 0 && g.owner != lockedGroup || gs.passed[id] != nil) ||
 			g.owner == lockedGroup && g.held == 0 {
 			return fmt.Errorf("group %x: %+v, %d are held", id, *g, count[id])
@@ -229,6 +236,15 @@ func (m *Machine) verifyGroupsKnown() error {
 				n += len(s.groups.byAge.Items) + s.groups.locked
 			}
 		}
+	}
+	var paces uint64
+	for _, p := range m.subscriptions.pacers {
+		if paces += uint64(len(p.paces)); p.sub.unreachable() || p.timer == 0 {
+			return fmt.Errorf("the pacer %+v is left over", p.pacerKey)
+		}
+	}
+	if paces != m.totals.paces {
+		return fmt.Errorf("there are %d paces, but the counter is %d", paces, m.totals.paces)
 	}
 	if n != m.totals.groupsKnown {
 		return fmt.Errorf("%d groups are known, but the counter is %d", n, m.totals.groupsKnown)

@@ -36,6 +36,7 @@ func (m *Machine) flush() {
 	m.subscriptions.flushSubscriptions()
 	m.links.flushLinks()
 	m.backlog.flushGroups()
+	m.subscriptions.flushPaces()
 	m.jobs.flushSweeps()
 	m.store.flushIndexes()
 	m.store.flushMessages()

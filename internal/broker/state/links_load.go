@@ -8,8 +8,8 @@ import (
 
 // Where groups are serial or workers share them, each message is offered to the ready link that holds the fewest
 // deliveries (rule C30 in internal/rules.md). With round robin, a link that is stuck would get its turn at each group's
-// next message, until it held them all. So it is with max-in-flight, whose few places must not go to a busy link's
-// prefetch.
+// next message, until it held them all. So it is with max-in-flight and max-rate, whose few deliveries must not go to a
+// busy link's prefetch.
 
 // load is a ready link, with the number of deliveries that it holds.
 type load struct {

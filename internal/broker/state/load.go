@@ -165,6 +165,8 @@ func (m *loader) addressRecord(kind byte, k, v *varint.Reader) error {
 		return m.keyIndexes(k, v)
 	case keys.Group:
 		return m.groupRecord(k, v)
+	case keys.Pace:
+		return m.pace(k, v)
 	case keys.Message, keys.Overlay, keys.Moved:
 		return m.message(kind, k, v)
 	case keys.Delivery:

@@ -182,14 +182,19 @@ func (m *loader) positionTail(s *subscription, v *varint.Reader) {
 	}
 }
 
-// groupRecord loads the owner of a message group.
-func (m *loader) groupRecord(k, v *varint.Reader) error {
+// readerOf reads the ID of a topic's subscription or of a queue from a key, and returns that, or nil.
+func (m *loader) readerOf(k *varint.Reader) *subscription {
 	id := k.BigEndian64()
-	// The ID is that of a topic's subscription or of a queue.
 	s := m.subscriptions.byID[id]
 	if a := m.addresses.byInc[command.Incarnation(id)]; s == nil && a != nil {
-		s = a.queue
+		return a.queue
 	}
+	return s
+}
+
+// groupRecord loads the owner of a message group.
+func (m *loader) groupRecord(k, v *varint.Reader) error {
+	s := m.readerOf(k)
 	if s == nil || s.groups == nil {
 		return missing("the subscription")
 	}

@@ -72,7 +72,7 @@ type View struct {
 func (v *View) Next() Due {
 	due := Due{
 		Uptime: min(v.sessions.grace.Next(), v.links.unsettled.Next(), v.temporaries.absent.due.Next(),
-			v.subscriptions.disposals.Next(), v.history.nextCut(), v.links.bypasses.Next()),
+			v.subscriptions.disposals.Next(), v.history.nextCut(), v.links.bypasses.Next(), v.subscriptions.pacerTimers.Next()),
 		Wall: min(v.cluster.wall.fromSteady(min(v.sessions.retain.Next(), v.senders.lost.Next(), v.branches.retained.Next(),
 			v.duplicates.due.Next(), v.history.byDue.Next())), v.store.nextExpiry(), v.crontab.nextWake()),
 		Job: len(v.sessions.retired) > 0 || v.Jobs() > 0 || v.duplicates.overBudget() || v.history.mustShed() ||

@@ -42,6 +42,7 @@ func (mm *memoryMeter) memoryUsed() uint64 {
 	n += uint64(len(mm.links.byID)) * linkCost
 	n += uint64(len(mm.clients.conns))*connCost + uint64(len(mm.sessions.byID))*sessionCost +
 		uint64(len(mm.senders.streams))*streamCost
+	n += uint64(len(mm.subscriptions.pacers))*pacerCost + mm.totals.paces*paceCost
 	n += uint64(len(mm.senders.windows)) * windowCost
 	n += uint64(len(mm.bridges.byName))*bridgeCost + uint64(len(mm.bridges.claims))*claimCost
 	n += uint64(len(mm.access.users))*userCost + uint64(len(mm.policies.list))*policyCost +

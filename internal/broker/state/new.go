@@ -90,7 +90,7 @@ func (m *Machine) addContents() {
 		writer: m.writer, entry: m.entry, cluster: m.cluster, totals: m.totals, access: m.access, routes: m.routes,
 		policies: m.policies, addresses: m.addresses,
 		bySlot: make([]*subscription, 1), byID: make(map[uint64]*subscription),
-		named: make(map[subscriptionKey]*subscription),
+		named: make(map[subscriptionKey]*subscription), pacers: make(map[pacerKey]*pacer),
 	}
 	m.links = &linkTable{
 		writer: m.writer, cluster: m.cluster, totals: m.totals, policies: m.policies, addresses: m.addresses,

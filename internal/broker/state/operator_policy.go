@@ -79,6 +79,9 @@ func (op *operator) applyPolicy(pattern string, held bool) {
 		op.applyAllPolicies(held)
 		return
 	}
+	if op.cluster.has(command.SubscriptionsHavePolicies) {
+		pattern, _ = command.CutSubscription(pattern)
+	}
 	op.policies.invalidateRules()
 	op.store.reviewStalled()
 	reached := reachedBy(pattern, op.cluster.level.number, &op.addresses.order.all)
@@ -118,6 +121,7 @@ func (op *operator) followRules(a *address) {
 	if t := a.temporary; t != nil && t.creatorLink != neverUsed {
 		op.addresses.considerDeletion(a)
 	}
+	op.subscriptions.followRates(a)
 	op.subscriptions.requestDispatchAll(a)
 }
 

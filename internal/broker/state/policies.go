@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
+	"github.com/oncemq/oncemq/internal/broker/state/compact"
 	"github.com/oncemq/oncemq/internal/broker/state/keys"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/varint"
@@ -28,6 +29,8 @@ type policyTable struct {
 	holding    int    // how many of list set when-full=hold
 	keeping    int    // how many of list turn history on
 	targets    targetNames
+	// ofSubscriptions has those of list that name a subscription, by that name.
+	ofSubscriptions compact.Groups[string, *policy]
 
 	dirty dirtyPolicies
 }
@@ -72,16 +75,14 @@ type rules struct {
 	stampSender                bool
 	trustsSenders              bool // stamp-sender is explicitly false
 	liveOnly                   bool
-	explicitDuplicates         bool // a policy has set duplicates
-	unwatched                  bool // stall-time is 0
-	maxInFlight                uint32
-	stallSeconds               uint32 // 0 leaves stall-time to the nodes and the alert rules
-	queueOf                    string // the address whose consumers read this queue, or empty
-	duplicates                 uint64 // see duplicateTable.limitOf; 0 remembers no duplicate IDs
-	duplicateRetention         uint64 // ms
-	settleTimeout              uint64 // ms
-	subscriptionExpiry         uint64 // ms
-	history, historyBytes      uint64 // ms for which records are kept, and their total size
+	explicitDuplicates         bool    // a policy has set duplicates
+	limited                    *limits // nil, or shared with copies of the rules; read it with the method limits
+	queueOf                    string  // the address whose consumers read this queue, or empty
+	duplicates                 uint64  // see duplicateTable.limitOf; 0 remembers no duplicate IDs
+	duplicateRetention         uint64  // ms
+	settleTimeout              uint64  // ms
+	subscriptionExpiry         uint64  // ms
+	history, historyBytes      uint64  // ms for which records are kept, and their total size
 }
 
 // defaultRules apply unless a policy overrides them (docs/reference/limits.md). The multiplier is in
@@ -147,14 +148,14 @@ func (r *rules) set(v *command.PolicyValue) {
 		r.serial = n == command.GroupsSerial
 	case command.RetryFor:
 		r.retryFor = n
-	case command.StallTime:
-		r.stallSeconds, r.unwatched = uint32(n/1000), n == 0
+	case command.StallTime, command.MaxInFlight, command.MaxRate, command.GroupRate:
+		x := r.limits()
+		x.set(v)
+		r.limited = &x
 	case command.SendOnly:
 		r.sendOnly = n != 0
 	case command.LiveOnly:
 		r.liveOnly = n != 0
-	case command.MaxInFlight:
-		r.maxInFlight = uint32(n)
 	case command.OnDeadLetter:
 		r.holdsFailed = n == command.DeadLetterHold
 	case command.QueueOf:
@@ -252,7 +253,9 @@ type Origin struct {
 
 // PolicyOf returns the settings that policies give to the address with that name, sorted by setting. The
 // address need not exist. The list includes what retry-for supplies. Settings that are not listed have their defaults.
+// For a name such as topic::name, they are those of that subscription.
 func (v *View) PolicyOf(name string) []Origin {
+	name, subscription := command.CutSubscription(name)
 	var all []Origin
 	put := func(origin Origin) {
 		at, found := slices.BinarySearchFunc(all, origin.Setting, func(o Origin, s command.Setting) int {
@@ -271,6 +274,13 @@ func (v *View) PolicyOf(name string) []Origin {
 	}
 	for _, origin := range suppliedByRetryFor(applying) {
 		put(origin)
+	}
+	for p := range v.policies.applyingToSubscription(name, subscription) {
+		for _, value := range p.values {
+			if slices.Contains(command.SubscriptionSettings, value.Setting) { // an earlier release has accepted any
+				put(Origin{value, p.pattern})
+			}
+		}
 	}
 	return all
 }
@@ -367,16 +377,6 @@ func (pt *policyTable) exclusive(s *subscription) bool {
 	return len(pt.list) > 0 && pt.rulesOf(s.address).exclusive
 }
 
-// limitsInFlight reports whether a has the setting max-in-flight.
-func (pt *policyTable) limitsInFlight(a *address) bool {
-	return len(pt.list) > 0 && pt.rulesOf(a).maxInFlight != 0
-}
-
-// atInFlightLimit reports whether max-in-flight keeps s from delivering another message (C34).
-func (pt *policyTable) atInFlightLimit(s *subscription) bool {
-	return pt.limitsInFlight(s.address) && s.inFlight >= uint64(pt.rulesOf(s.address).maxInFlight)
-}
-
 // serial reports whether a has the setting groups=serial, or one that implies it.
 func (pt *policyTable) serial(a *address) bool { return len(pt.list) > 0 && pt.rulesOf(a).serial }
 
@@ -439,8 +439,14 @@ func (pt *policyTable) ttlApplies(a *address, overlay []byte) bool {
 // anyHold reports whether some policy sets when-full=hold.
 func (pt *policyTable) anyHold() bool { return pt.holding > 0 }
 
-// countPolicy adds n to pt.holding and pt.keeping, as far as p counts in them.
+// countPolicy adds p to pt.holding, pt.keeping and pt.ofSubscriptions, as far as it counts in them. n is 1, or -1 to
+// undo that.
 func (pt *policyTable) countPolicy(p *policy, n int) {
+	if _, name := command.CutSubscription(p.pattern); name != "" && n > 0 {
+		pt.ofSubscriptions.Add(name, p)
+	} else if name != "" {
+		pt.ofSubscriptions.Remove(name, p)
+	}
 	for _, v := range p.values {
 		switch {
 		case v.Setting == command.WhenFull && v.Number == command.FullHold:

@@ -14,6 +14,12 @@ import (
 
 // CheckPolicy returns a refusal if the policy is invalid regardless of the state, and otherwise nil.
 func CheckPolicy(text string, values []command.PolicyValue) *command.Refusal {
+	addresses, _ := command.CutSubscription(text)
+	return cmp.Or(checkSubscriptionPolicy(text, values), checkPolicy(addresses, values))
+}
+
+// checkPolicy is CheckPolicy for a pattern of addresses.
+func checkPolicy(text string, values []command.PolicyValue) *command.Refusal {
 	refused := checkPattern(text)
 	for i := 0; refused == nil && i < len(values); i++ {
 		refused = checkValue(&values[i])
@@ -22,7 +28,11 @@ func CheckPolicy(text string, values []command.PolicyValue) *command.Refusal {
 }
 
 func (pt *policyTable) checkPolicyPut(c *command.PolicyPut, p *plan) checkResult {
-	if refused := cmp.Or(CheckPolicy(c.Pattern, c.Values), pt.checkTargets(c.Values)); refused != nil {
+	refused := checkPolicy(c.Pattern, c.Values)
+	if pt.cluster.has(command.SubscriptionsHavePolicies) {
+		refused = CheckPolicy(c.Pattern, c.Values)
+	}
+	if refused = cmp.Or(refused, pt.checkTargets(c.Values)); refused != nil {
 		return p.refuse(refused)
 	}
 	if origin, ok := command.CutHistory(c.Pattern); ok && pt.cluster.has(command.KeepsHistory) {
@@ -61,6 +71,9 @@ func checkValue(v *command.PolicyValue) *command.Refusal {
 		return refusal(command.CondNotAllowed, "setting %d isn't known", v.Setting)
 	case info.Kind != command.SettingText && v.Number > info.Max:
 		return refusal(command.CondNotAllowed, "%s can't be %d: the highest is %d", info.Name, v.Number, info.Max)
+	case info.Kind == command.SettingRate && !command.Rate(v.Number).IsValid():
+		return refusal(command.CondNotAllowed, "%s can't be %v: it needs 1 to %d deliveries in a period of a second to "+
+			"a year", info.Name, command.Rate(v.Number), command.MaxRateCount)
 	case v.Setting == command.RedeliveryMultiplier && v.Number < 100:
 		return refusal(command.CondNotAllowed, "%s must be at least 1", info.Name)
 	case v.Number > 0 && v.Number < info.Min:

@@ -94,7 +94,7 @@ func TestRetryForFillsItsTimeAndIsNoLoop(t *testing.T) {
 	began := p.wall
 	for p.finish("a1", failedAttempt); len(p.refs()) == 0; p.finish("a1", failedAttempt) {
 		for _, problem := range p.m.Problems(p.wall) {
-			if problem.Kind != ProblemBehind {
+			if problem.Kind != ProblemBehind && problem.Kind != ProblemFailing {
 				t.Fatalf("after %d ms: %+v", p.wall-began, problem)
 			}
 		}

@@ -35,6 +35,9 @@ type subscriptionTable struct {
 	cleanups   []*subscription        // those with a deletion or purge in progress, sorted by ID
 	disposals  timers.Heap[*disposal] // those with a scheduled deletion
 
+	pacers      map[pacerKey]*pacer
+	pacerTimers timers.Heap[*pacer]
+
 	dirty dirtySubscriptions
 }
 
@@ -44,6 +47,7 @@ type dirtySubscriptions struct {
 	disposals     []*disposal
 	subscriptions []*subscription
 	positions     []*subscription
+	paces         []paceRef
 }
 
 // A subscription is one reader's view of an address: a cursor for each priority, and a set of deliveries. A
@@ -243,8 +247,9 @@ func (sb *subscriptionTable) cancelCleanups(a *address) {
 	sb.cleanups = slices.DeleteFunc(sb.cleanups, func(x *subscription) bool { return x.address == a })
 }
 
-// dropGroups forgets all message groups of a deleted subscription.
+// dropGroups forgets all message groups of a deleted subscription, and its recent deliveries.
 func (sb *subscriptionTable) dropGroups(s *subscription) {
+	sb.dropPacers(s)
 	if s.groups == nil {
 		return
 	}

@@ -27,6 +27,7 @@ type totals struct {
 	groupsKnown int      // number of message groups with an owner, in all subscriptions
 	sortedAhead uint64   // number of messages in the turns of all subscriptions
 	dueRetries  uint64   // number of due retries, in all subscriptions
+	paces       uint64   // number of paces, in all pacers
 	copied      uint64   // bytes that copies and forwards have ever written to the store
 	overdraft   uint64   // bytes that subscriptions have copied since forwards began to wait
 	capacity    capacity // as of the end of the last entry
@@ -68,6 +69,9 @@ const (
 	pagedValueCost = 16
 
 	sortedAheadCost = 32 // of a message in a subscription's turns
+
+	pacerCost = 1024
+	paceCost  = 320 // with its group, which may have no owner
 
 	historyCost      = 2048
 	historyChunkCost = 256 // in place of summaryCost, because records have no timers or deliveries

@@ -33,15 +33,7 @@ func (v *View) dueAge(s *subscription, delays delayIndex, now int64) (seconds ui
 		visitSet(s.retrying, next, x.visit)
 		x.visitUnread(at, 0, delays)
 	}
-	for i := range s.restricted {
-		x.visit(s.restricted[i].seq)
-	}
-	for _, l := range s.links {
-		x.visitHeld(l)
-	}
-	if prepared := v.links.byID[s.id|holdingLinkBit]; prepared != nil {
-		x.visitHeld(prepared)
-	}
+	x.visitTaken(func(uint32) bool { return true })
 	return x.oldest, x.found
 }
 
@@ -123,13 +115,41 @@ func (x *ageSearch) unread(at int, from uint64, delays delayIndex) iter.Seq[uint
 	}
 }
 
-// visitHeld visits all deliveries of l, because a retry puts an old message after younger ones.
-func (x *ageSearch) visitHeld(l *link) {
-	for di := l.first; di != 0; {
-		d := x.view.deliveries.records.At(di)
-		x.visitResident(d.message)
-		di = d.next
+// visitTaken visits the restricted messages, and those that links hold if counts is true for their slab indexes. It
+// goes through all of a link's deliveries, because a retry puts an old message after younger ones.
+func (x *ageSearch) visitTaken(counts func(mi uint32) bool) {
+	visitHeld := func(l *link) {
+		for di := l.first; di != 0; di = x.view.deliveries.records.At(di).next {
+			if mi := x.view.deliveries.records.At(di).message; counts(mi) {
+				x.visitResident(mi)
+			}
+		}
 	}
+	for i := range x.s.restricted {
+		x.visit(x.s.restricted[i].seq)
+	}
+	for _, l := range x.s.links {
+		visitHeld(l)
+	}
+	if prepared := x.view.links.byID[x.s.id|holdingLinkBit]; prepared != nil {
+		visitHeld(prepared)
+	}
+}
+
+// ageOf returns the age of one message in seconds, without counting it.
+func (x *ageSearch) ageOf(seq uint64) uint64 {
+	one := ageSearch{view: x.view, s: x.s, now: x.now}
+	one.visit(seq)
+	return one.oldest
+}
+
+// groupOf returns the ID of a message's group. That is 0 if it has none, or is paged out.
+func (x *ageSearch) groupOf(seq uint64) (id uint32, isResident bool) {
+	st := x.view.store
+	if mi := st.residentIn(st.chunks.At(st.chunk(x.s.address, seq>>chunkBits)), seq); mi != 0 {
+		return st.groupCode(mi) >> 1, true
+	}
+	return 0, false
 }
 
 // visit counts a message that is due. It reports whether one that has arrived later can still be the oldest.
@@ -167,7 +187,9 @@ func (v problemFinder) workable(s *subscription) uint64 {
 		idle = idle || (l.ready() && l.filter == nil)
 	}
 	switch {
-	case s.waiting() == 0 || s.paused() || v.policies.atInFlightLimit(s) || (v.policies.exclusive(s) && len(s.links) > 0):
+	case s.waiting() == 0, s.paused(), v.policies.exclusive(s) && len(s.links) > 0:
+		return held
+	case v.policies.atInFlightLimit(s), v.subscriptions.atRateLimit(s) && len(s.links) > 0:
 		return held
 	case idle: // it would have taken any other message
 		return held + uint64(len(s.restricted))

@@ -32,8 +32,11 @@ const (
 	ProblemLooping ProblemKind = "looping"
 	// ProblemUnread means that messages wait, and that no consumer takes them.
 	ProblemUnread ProblemKind = "unread"
-	// ProblemBehind means that a message is due and not consumed, whatever the cause.
+	// ProblemBehind means that a message is due and not consumed, whatever the cause. It leaves out a few groups that
+	// wait for a retry or for their rate.
 	ProblemBehind ProblemKind = "behind"
+	// ProblemFailing means that a message keeps failing, and that its group waits for it.
+	ProblemFailing ProblemKind = "failing"
 	// ProblemDropping means that messages expire, and that none has been consumed since the first of them.
 	ProblemDropping ProblemKind = "dropping"
 	// ProblemPaused means that a message has arrived during a pause, which goes on.
@@ -61,7 +64,7 @@ func (k ProblemKind) IsStall() bool {
 
 // ExplainsAge reports whether this kind is one of the alternative reasons why messages are old.
 func (k ProblemKind) ExplainsAge() bool {
-	return k == ProblemHung || k == ProblemLooping || k == ProblemUnread || k == ProblemBehind
+	return k == ProblemHung || k == ProblemLooping || k == ProblemUnread || k == ProblemBehind || k == ProblemFailing
 }
 
 const (
@@ -85,6 +88,8 @@ type Problem struct {
 	Holders []Holder
 	// Age is the duration of a stall, in seconds. StallTime is the policy's limit for it, or 0 if it sets none.
 	Age, StallTime uint64
+	// OwnStallTime is true if a subscription's stall-time differs from its topic's.
+	OwnStallTime bool
 	// Intended is true if the messages are meant to wait. Only ProblemsOf lists such problems.
 	Intended bool
 	// Backlog is set for all stalls except ProblemDropping and ProblemPaused.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 	msgcodec "github.com/oncemq/oncemq/internal/message"
 )
@@ -161,6 +162,12 @@ type GroupsInfo struct {
 	Failing, Retrying, OnHold uint64
 	// InFlightLimit is the value of max-in-flight if that keeps messages of a subscription waiting, and otherwise 0.
 	InFlightLimit uint32
+	// MaxRate is the same for max-rate.
+	MaxRate command.Rate
+	// GroupRate is the value of group-rate if that keeps messages waiting, and otherwise 0. AtRateMemory is true if the
+	// subscription then delivers nothing, because it remembers too many groups.
+	GroupRate    command.Rate
+	AtRateMemory bool
 	// Serial is true if messages wait in a subscription in which serial groups are locked.
 	Serial bool
 	// Halted is true if messages wait in a subscription in which a sticky group waits for a retry, or that is exclusive
@@ -193,8 +200,15 @@ func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
 	if s.paused() || s.waiting() == 0 {
 		return
 	}
+	x := v.policies.limitsOf(s)
 	if v.policies.atInFlightLimit(s) {
-		info.InFlightLimit = v.policies.rulesOf(s.address).maxInFlight
+		info.InFlightLimit = x.maxInFlight
+	}
+	if v.subscriptions.atRateLimit(s) {
+		info.MaxRate = x.maxRate
+	}
+	if fills := v.subscriptions.pacesFillMemory(s); fills || v.hasPacedMessages(s) {
+		info.GroupRate, info.AtRateMemory = x.groupRate, info.AtRateMemory || fills
 	}
 	isSerial := v.policies.serial(s.address)
 	info.Halted = info.Halted || v.policies.awaitsRetry(s) || (!isSerial && s.haltedGroups() > 0)
@@ -209,4 +223,9 @@ func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
 	info.Serial = info.Serial || (isSerial && s.groups.locked > 0)
 	info.Sticky = info.Sticky || (idle && busy && !v.policies.exclusive(s))
 	info.AtMemoryLimit = info.AtMemoryLimit || v.backlog.locksFillMemory(s)
+}
+
+// hasPacedMessages reports whether messages of s wait for group-rate. Links with selectors use no group index.
+func (v problemFinder) hasPacedMessages(s *subscription) bool {
+	return v.subscriptions.pacedGroups(s) > 0 && (len(s.groups.paced.Items) > 0 || len(s.groups.passed) > 0)
 }

@@ -26,8 +26,8 @@ type Backlog struct {
 	Idle, Selective   int
 	Exclusive, Paused bool
 	Groups            GroupsInfo
-	// Group is the ID of the group in flight for which most messages wait, or empty. Only ProblemsOf sets it.
-	Group string
+	// Census names the groups that make up the backlog. Only ProblemsOf sets it.
+	Census Census
 	// Hoarder is a busy consumer of serial groups that holds several, while they could go to others. Only ProblemsOf sets
 	// it.
 	Hoarder *StalledConsumer
@@ -39,30 +39,38 @@ type Backlog struct {
 // appendStalls lists temporary addresses only to explain them, because late replies are often left unread there.
 func (v problemFinder) appendStalls(all []Problem, a *address) []Problem {
 	all = v.appendHolds(all, a)
-	if !v.explains && (a.owned() || v.policies.rulesOf(a).unwatched) {
+	isUnwatched := v.policies.rulesOf(a).limits().isUnwatched() && v.policies.ofSubscriptions.Len() == 0
+	if !v.explains && (a.owned() || isUnwatched) {
 		return all
 	}
 	if !a.topic {
-		return v.appendStallsOf(all, a.queue, nil)
+		return v.appendStallsOf(all, a.queue, nil, maxCounted)
 	}
-	delays := v.delaysOf(a)
+	delays, backlogs := v.delaysOf(a), uint64(0)
+	for _, s := range a.subs {
+		if v.explains && !s.deleting && s.waiting() > 1 {
+			backlogs++
+		}
+	}
 	for _, s := range a.subs {
 		if !s.deleting {
-			all = v.appendStallsOf(all, s, delays)
+			all = v.appendStallsOf(all, s, delays, maxCounted/max(backlogs, 1))
 		}
 	}
 	return all
 }
 
-func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays delayIndex) []Problem {
+// appendStallsOf reads up to counted messages for a census.
+func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays delayIndex, counted uint64) []Problem {
 	a := s.address
 	if a.depth == 0 && s.outflow.lastLoss == 0 {
 		return all
 	}
-	rules := v.policies.rulesOf(a)
+	own := v.policies.limitsOf(s)
 	p := Problem{
-		Address: a.name, Topic: a.topic, Holders: []Holder{holderOf(s)}, StallTime: uint64(rules.stallSeconds),
-		Paused: a.pause != nil, Intended: a.owned() || rules.unwatched, Level: v.cluster.level.number,
+		Address: a.name, Topic: a.topic, Holders: []Holder{holderOf(s)}, StallTime: own.stallTime(),
+		OwnStallTime: own.stallSeconds != v.policies.rulesOf(a).limits().stallSeconds,
+		Paused:       a.pause != nil, Intended: a.owned() || own.isUnwatched(), Level: v.cluster.level.number,
 	}
 	add := func(kind ProblemKind, age uint64, consumer *StalledConsumer) {
 		p.Kind = kind
@@ -90,20 +98,22 @@ func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays del
 	if !anyDue {
 		return all
 	}
-	own, waitsForOwn := v.pausedFor(s, s.pause, delays, v.now)
+	alone, waitsForOwn := v.pausedFor(s, s.pause, delays, v.now)
 	whole, waitsForWhole := v.pausedFor(s, a.pause, delays, v.now)
 	if (waitsForOwn || waitsForWhole) && (a.topic || !v.policies.takesDeadLetters(a.name)) {
-		add(ProblemPaused, max(own, whole), nil)
+		add(ProblemPaused, max(alone, whole), nil)
 	}
 	p.Backlog = v.backlogOf(s)
+	if v.explains && counted > 1 && s.waiting() > 1 {
+		p.Backlog.Census = v.censusOf(s, counted, delays)
+	}
 	if hung := v.silentLink(s); hung != nil {
 		add(ProblemHung, v.cluster.unsettledFor(hung, v.now), v.describeStalled(hung))
 	}
 	p.Intended = p.Intended || s.paused()
 	if seq, consumer := v.looping(s); consumer != nil {
 		x := ageSearch{view: v.View, s: s, now: v.now}
-		x.visit(seq)
-		add(ProblemLooping, x.oldest, consumer)
+		add(ProblemLooping, x.ageOf(seq), consumer)
 	}
 	p.Intended = p.Intended || v.isMeantToWait(s)
 	p.Backlog.KeepsExpired = !a.topic && v.policies.isTarget(command.ExpiryAddress, a.name) &&
@@ -111,14 +121,20 @@ func (v problemFinder) appendStallsOf(all []Problem, s *subscription, delays del
 	if !p.Intended && !p.Backlog.KeepsExpired {
 		p.Backlog.Stopped = v.stoppedFor(s, delays)
 	}
-	untouched := s.inFlight == 0 && s.retrying.Len() == 0
+	isPaced := v.subscriptions.pacerOf(s, false) != nil || v.subscriptions.pacerOf(s, true) != nil
+	untouched := s.inFlight == 0 && s.retrying.Len() == 0 && !isPaced
 	if untouched && p.Backlog.Idle > 0 && s.retries.countOnHold() > 0 { // all that waits is behind those on hold
 		return all
 	}
-	if s.waiting() > 0 && (untouched || p.Backlog.Selective == len(s.links)) {
+	matchesNone := p.Backlog.Selective == len(s.links) && (!isPaced || len(s.links) == 0)
+	if s.waiting() > 0 && (untouched || matchesNone) {
 		add(ProblemUnread, age, nil)
 	}
-	add(ProblemBehind, age, nil)
+	rest, failing := v.splitAge(s, age, delays)
+	add(ProblemBehind, max(rest, p.Backlog.Stopped), nil)
+	if failing > 0 {
+		add(ProblemFailing, failing, nil)
+	}
 	return all
 }
 
@@ -160,7 +176,6 @@ func (v problemFinder) backlogOf(s *subscription) *Backlog {
 		b.LastError = v.nextError(s)
 	}
 	if v.explains && s.groups != nil {
-		b.Group = v.longestGroup(s)
 		b.Hoarder = v.hoarder(s)
 	}
 	return b
@@ -212,21 +227,6 @@ func (v problemFinder) hoarder(s *subscription) *StalledConsumer {
 		return nil
 	}
 	return v.describeStalled(most)
-}
-
-// longestGroup returns the value of Backlog.Group.
-func (v problemFinder) longestGroup(s *subscription) (id string) {
-	most := 0
-	for _, l := range s.links {
-		for di := l.first; di != 0; di = v.deliveries.records.At(di).next {
-			mi := v.deliveries.records.At(di).message
-			if g := s.groups.byID[v.store.groupCode(mi)>>1]; g != nil && len(g.waiting.numbers) > most {
-				head := msgcodec.SplitHead(v.store.head(nil, mi))
-				id, most = string(head.GroupID()), len(g.waiting.numbers)
-			}
-		}
-	}
-	return id
 }
 
 // silentLink returns the consumer of s that has left a delivery unsettled for longest, or nil.

@@ -22,6 +22,9 @@ type workSearch struct {
 // stoppedFor returns the value of Backlog.Stopped. delays is that of the address of s.
 func (v problemFinder) stoppedFor(s *subscription, delays delayIndex) uint64 {
 	idle := v.idleFor(s)
+	if len(s.links) > 0 { // max-rate allows nothing for so long
+		idle -= min(idle, uint64(spacingOf(v.policies.limitsOf(s).maxRate).interval/nanosPerSecond))
+	}
 	if idle == 0 {
 		return 0
 	}
@@ -40,14 +43,14 @@ func (v problemFinder) stoppedFor(s *subscription, delays delayIndex) uint64 {
 // secondFailing returns the age of the second oldest failing message of s, or 0.
 func (v problemFinder) secondFailing(s *subscription) uint64 {
 	var first, second uint64
+	x := ageSearch{view: v.View, s: s, now: v.now}
 	for _, next := range s.address.nextSeq {
 		visitSet(s.failing(), next, func(seq uint64) bool {
 			if s.retries.isOnHold(seq) { // like a dead letter, it has an alert of its own
 				return true
 			}
-			x := ageSearch{view: v.View, s: s, now: v.now}
-			x.visit(seq)
-			first, second = max(first, x.oldest), max(second, min(first, x.oldest))
+			age := x.ageOf(seq)
+			first, second = max(first, age), max(second, min(first, age))
 			return true
 		})
 	}
@@ -117,14 +120,10 @@ func (x *workSearch) visitGroups(heaps groupHeaps) {
 
 // visitWork is like visit, but passes over a message that is no work, or that a stale entry of the group index names.
 func (x *workSearch) visitWork(seq uint64) bool {
-	st, s := x.view.store, x.s
-	if !x.view.backlog.waits(s, seq) {
+	if !x.view.backlog.waits(x.s, seq) {
 		return true
 	}
-	var group uint32 // stays 0 for a message that is paged out
-	if mi := st.residentIn(st.chunks.At(st.chunk(s.address, seq>>chunkBits)), seq); mi != 0 {
-		group = st.groupCode(mi) >> 1
-	}
+	group, _ := x.groupOf(seq)
 	if !x.failing.Has(seq) {
 		return x.isHeldUp(group) || x.visit(seq)
 	}
@@ -132,13 +131,25 @@ func (x *workSearch) visitWork(seq uint64) bool {
 	return true
 }
 
-// isHeldUp reports whether the waiting messages of a group must let an earlier one finish first. 0 is no group.
+// isHeldUp reports whether the waiting messages of a group must let an earlier one finish first, or keep to their
+// rate. 0 is no group.
 func (x *workSearch) isHeldUp(id uint32) bool {
+	if x.isUnderRate(id) {
+		return true
+	}
 	if id == 0 || x.s.groups == nil || !x.view.policies.groupsWait(x.s.address) || x.onlyLacksConsumers() {
 		return false
 	}
 	g := x.s.groups.byID[id]
 	return x.halted[id] || g.isHalted() || (g != nil && x.failing.Has(g.first))
+}
+
+// isUnderRate reports whether a group has had its last delivery so recently that group-rate sets its speed.
+func (x *workSearch) isUnderRate(id uint32) (found bool) {
+	if p := x.view.subscriptions.pacerOf(x.s, true); p != nil {
+		_, found = p.paces[id]
+	}
+	return found
 }
 
 // onlyLacksConsumers reports whether messages wait for a consumer, and not for a failure in their group.

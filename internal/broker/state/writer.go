@@ -228,8 +228,8 @@ func (wr *writer) putOverlay(inc command.Incarnation, seq uint64, overlay []byte
 	wr.put(wr.messageKey(keys.Overlay, inc, seq), overlay)
 }
 
-func (wr *writer) deleteGroupKey(s *subscription, id uint32) {
-	wr.deletions.keys = keys.AppendGroup(wr.deletions.keys, wr.group, s.id, id)
+func (wr *writer) deleteGroupKey(kind byte, s *subscription, id uint32) {
+	wr.deletions.keys = keys.AppendGroup(wr.deletions.keys, wr.group, kind, s.id, id)
 	wr.finishDeletion()
 }
 

@@ -4,7 +4,7 @@ package mutant
 var (
 	// InFlightUnlimited ignores max-in-flight.
 	InFlightUnlimited = define("in-flight-unlimited", "C34", bySim,
-		in("broker/state policyTable.atInFlightLimit").never(`s.inFlight >= uint64(pt.rulesOf(s.address).maxInFlight)`))
+		in("broker/state policyTable.atInFlightLimit").never(`s.inFlight >= uint64(limit)`))
 	// HeldIsOvertaken lets a group go on while one of its messages is on hold.
 	HeldIsOvertaken = define("held-is-overtaken", "C34", bySim,
 		in("broker/state backlog.hold").skip(`bl.lockGroup(s, di)`))

@@ -26,4 +26,5 @@ const (
 	byOwners                         // the tests of a subscription's owner in package state
 	bySchedules                      // the simulator's runs with schedules
 	byCustomers                      // the simulator's runs with a customer in trouble
+	byRates                          // the simulator's runs with rate limits
 )

@@ -4,7 +4,7 @@ package mutant
 var (
 	// LinksTakeTurns offers a serial subscription's messages to its consumers in turn, however many they hold.
 	LinksTakeTurns = define("links-take-turns", "C30", byWorkers,
-		in("broker/state dispatcher.balances").never(`hasSerialGroups || dp.policies.limitsInFlight(s.address)`))
+		in("broker/state dispatcher.balances").never(`hasSerialGroups || x.maxInFlight != 0`))
 	// RetryTimeIsFree gives retries a share of the deliveries, however long they take.
 	RetryTimeIsFree = define("retry-time-is-free", "C30", byWorkers,
 		in("broker/state dispatcher.endWork").always(`l.sub.unreachable()`))

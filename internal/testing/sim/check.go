@@ -124,6 +124,9 @@ func (w *cluster) applied(n *node) {
 	w.noteRemoved(n)
 	w.checker.checkInvariants(n)
 	w.checker.cron.afterApply(n)
+	if w.stepped != nil {
+		w.stepped(n)
+	}
 	digest := n.step.Machine().Digest()
 	if old, ok := w.digests[st.Applied]; ok && old != digest {
 		w.fail("K8", "n%d has digest %x after entry %d, another node %x", n.id, digest, st.Applied, old)

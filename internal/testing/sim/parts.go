@@ -64,6 +64,7 @@ type cluster struct {
 	// sent lets a scenario intercept frames between nodes. If it returns true, the frame is not delivered.
 	sent      func(l *link, stream int, frame []byte) (kept bool)
 	handed    func(n *node, e []command.Effect) // lets a scenario observe effects
+	stepped   func(n *node)                     // if set, it is called after each apply step
 	entries   [][]stored                        // every entry that any node has stored, by index
 	committed []stored                          // the applied entries, from index 1
 	// the number of committed entries when the final drain ended

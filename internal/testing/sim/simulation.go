@@ -32,6 +32,8 @@ type Config struct {
 	Schedules bool
 	// Customers adds workers, and a customer who is busy, fails or hangs.
 	Customers bool
+	// Rates adds a queue with max-rate or group-rate.
+	Rates bool
 	// Stress adds steady traffic and a situation that random faults seldom produce. Nodes must be 0.
 	Stress Stress
 	// Skip leaves out the faults with these numbers, counted in the order of planning. The shrinker sets it.
@@ -106,6 +108,7 @@ func Run(cfg Config) (r *Result) {
 	w.startSchedules()
 	w.startJobs()
 	w.workload.startCustomers()
+	w.workload.startRates()
 	w.injector.planFaults()
 	w.injector.planDrill()
 	w.injector.planBallast()

@@ -134,7 +134,7 @@ mutants-scripted)
 	with_mutants
 	export ONCEMQ_LONG=1
 	process_test ../internal/testing/sim ../internal/testing/sim/operators -timeout 1h \
-		-run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds|TestSchedulesFind|TestCustomersFind'
+		-run 'TestScenariosFind|TestFormingFindsMutants|TestStandbyFindsMutants|TestBridgeSimulationFinds|TestSchedulesFind|TestCustomersFind|TestRatesFind'
 	process_test ../internal/cluster/replica -timeout 1h \
 		-run 'TestMembersFindMutants|TestSmallDiskTestFindsMissingHeadroom'
 	process_test ../internal/broker/state -timeout 1h -v \

@@ -56,6 +56,7 @@ const (
 	Shedding        = 0x2b
 	HistoryGap      = 0x2c
 	Bypass          = 0x2d // link(8)
+	Pace            = 0x2e // subscription(8) group(4)
 	Message         = 0x30 // incarnation(8) message(8)
 	Overlay         = 0x31 // incarnation(8) message(8)
 	Moved           = 0x32 // incarnation(8) message(8)
@@ -119,9 +120,9 @@ func AppendStoredID(dst []byte, group uint16, window uint64, slot int) []byte {
 	return append(AppendID(dst, group, StoredID, window), byte(slot))
 }
 
-// AppendGroup appends the key of a message group's owner. group is the Raft group, and id the message group.
-func AppendGroup(dst []byte, group uint16, subscription uint64, id uint32) []byte {
-	return binary.BigEndian.AppendUint32(AppendID(dst, group, Group, subscription), id)
+// AppendGroup appends the key of a message group's owner or pace. group is the Raft group, and id the message group.
+func AppendGroup(dst []byte, group uint16, kind byte, subscription uint64, id uint32) []byte {
+	return binary.BigEndian.AppendUint32(AppendID(dst, group, kind, subscription), id)
 }
 
 // PrefixEnd returns the smallest key that is greater than all keys with that prefix. The prefix must have a

@@ -16,7 +16,7 @@ func TestKeysHaveTheDocumentedLayout(t *testing.T) {
 		"0107 16" + one + " 00000002":               AppendSender(nil, 0x107, 1, 2),
 		"0107 18" + one + two + three + " 00000004": AppendResult(nil, 0x107, 1, 2, 3, 4),
 		"0107 1a" + one + " 02":                     AppendStoredID(nil, 0x107, 1, 2),
-		"0107 26" + one + " 00000002":               AppendGroup(nil, 0x107, 1, 2),
+		"0107 26" + one + " 00000002":               AppendGroup(nil, 0x107, Group, 1, 2),
 		"0107 26 00000000000002":                    PrefixEnd(AppendID(nil, 0x107, Group, uint64(0x1ff))),
 	} {
 		if got := fmt.Sprintf("%x", key); got != strings.ReplaceAll(want, " ", "") {
