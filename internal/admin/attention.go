@@ -58,7 +58,7 @@ func listProblems(a *api, w http.ResponseWriter, r *http.Request) error {
 	all := who.visible(found.problems)
 	for i := range all {
 		if b := all[i].Backlog; b != nil && !who.mayBrowse(name) {
-			b.Group, b.LastError = "", ""
+			b.Census, b.LastError = state.Census{}, ""
 		}
 	}
 	concerns := a.describeProblems(r, attention.SelectEarly(all, a.Monitor.StallTime()))

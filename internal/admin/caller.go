@@ -129,6 +129,9 @@ func (n need) address(r *http.Request) string {
 	if n.to == toCluster {
 		return toCluster
 	}
+	if n.to == toPattern {
+		return addressesOf(r.PathValue("name"))
+	}
 	return cmp.Or(r.PathValue(n.to), anyAddress)
 }
 

@@ -45,7 +45,7 @@ func consoleOperations() []operation {
 			viewEach, listPolicySettings, nil, listOf{"settings", adminapi.PolicySetting{}}, ""),
 		op("previewPolicy", "POST /api/v1/policies/{name}/preview",
 			"Check a policy, and estimate how many messages it would drop",
-			named(command.PermManage), previewPolicy, adminapi.PolicyDraft{}, adminapi.PolicyPreview{}, ""),
+			need{command.PermManage, toPattern}, previewPolicy, adminapi.PolicyDraft{}, adminapi.PolicyPreview{}, ""),
 
 		op("exportDefinitions", "GET /api/v1/definitions",
 			"Export the queues, topics, policies, roles and users that the caller may view",

@@ -28,7 +28,7 @@ type operation struct {
 type handler func(*api, http.ResponseWriter, *http.Request) error
 
 // need is the permission that an operation requires. to is the name of the path wildcard that holds the
-// address, or one of the three constants below.
+// address, or one of the constants below.
 type need struct {
 	permission command.Permission
 	to         string
@@ -38,6 +38,8 @@ const (
 	toCluster = command.ClusterAddress
 	// toEach marks a list, of which the caller sees only the items on whose address it has the permission.
 	toEach = "each"
+	// toPattern marks an operation on the policy in the wildcard name. That of a subscription counts as its topic's.
+	toPattern = "pattern"
 	// toNothing marks an operation that needs no authentication.
 	toNothing = "nothing"
 )
@@ -84,6 +86,7 @@ func operations() []operation {
 
 func addressOperations() []operation {
 	view, manage := named(command.PermView), named(command.PermManage)
+	viewPolicy, managePolicy := need{command.PermView, toPattern}, need{command.PermManage, toPattern}
 	return []operation{
 		op("listQueues", "GET /api/v1/queues", "List queues and topics",
 			viewEach, (*api).listQueues, nil, listOf{"queues", adminapi.Queue{}}, ""),
@@ -147,16 +150,16 @@ func addressOperations() []operation {
 			viewEach, (*api).listConsumers, nil, listOf{"consumers", adminapi.Consumer{}}, ""),
 		op("getAddressPolicy", "GET /api/v1/addresses/{name}/policy",
 			"Show the policy settings for an address, whether or not it exists",
-			view, (*api).policyOf, nil, listOf{"settings", adminapi.Origin{}}, ""),
+			viewPolicy, (*api).policyOf, nil, listOf{"settings", adminapi.Origin{}}, ""),
 		op("listPolicies", "GET /api/v1/policies", "List policies, the least specific first",
 			viewEach, (*api).listPolicies, nil, listOf{"policies", adminapi.Policy{}}, ""),
 		op("getPolicy", "GET /api/v1/policies/{name}", "Read the policy of a pattern",
-			view, (*api).readPolicy, nil, adminapi.Policy{}, ""),
+			viewPolicy, (*api).readPolicy, nil, adminapi.Policy{}, ""),
 		op("putPolicy", "PUT /api/v1/policies/{name}",
 			"Create or replace a policy; naming another address also needs send on it and consume on the pattern",
-			manage, (*api).putPolicy, adminapi.Settings{}, adminapi.Policy{}, ""),
+			managePolicy, (*api).putPolicy, adminapi.Settings{}, adminapi.Policy{}, ""),
 		op("deletePolicy", "DELETE /api/v1/policies/{name}", "Delete a policy",
-			manage, (*api).deletePolicy, nil, adminapi.Done{}, ""),
+			managePolicy, (*api).deletePolicy, nil, adminapi.Done{}, ""),
 	}
 }
 

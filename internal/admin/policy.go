@@ -13,10 +13,16 @@ import (
 	"github.com/oncemq/oncemq/internal/input"
 )
 
-func showPolicy(p *state.PolicyInfo) (shown adminapi.Policy, pattern string) {
+// addressesOf returns the part of a policy's pattern on which permissions are checked.
+func addressesOf(pattern string) string {
+	addresses, _ := command.CutSubscription(pattern)
+	return addresses
+}
+
+func showPolicy(p *state.PolicyInfo) (shown adminapi.Policy, addresses string) {
 	return adminapi.Policy{
 		Pattern: p.Pattern, Settings: adminapi.ShowSettings(p.Values), Changed: apivalue.Time(p.Changed),
-	}, p.Pattern
+	}, addressesOf(p.Pattern)
 }
 
 func (a *api) listPolicies(w http.ResponseWriter, r *http.Request) error {
@@ -46,7 +52,7 @@ func (a *api) policyOf(w http.ResponseWriter, r *http.Request) error {
 		func(x *state.Origin) (adminapi.Origin, string) {
 			return adminapi.Origin{
 				Setting: x.Setting.Info().Name, Value: adminapi.ShowSetting(&x.PolicyValue), Pattern: x.Pattern,
-			}, name
+			}, addressesOf(name)
 		})
 }
 
@@ -76,21 +82,48 @@ func (a *api) putPolicy(w http.ResponseWriter, r *http.Request) error {
 	if err := a.checkNewPattern(r, pattern, isStored); err != nil {
 		return err
 	}
+	unmatched, err := a.checkSubscriptionPolicy(r, pattern)
+	if err != nil {
+		return err
+	}
 	put := &command.PolicyPut{Pattern: pattern, Values: values}
 	e, err := a.changeIfMatch(r, put, &put.Expects, storedPolicy(pattern))
 	if err != nil {
 		return err
 	}
 	saved := adminapi.Policy{Pattern: pattern, Settings: adminapi.ShowSettings(values)}
-	saved.Warnings = append(adminapi.PatternWarnings(pattern),
-		adminapi.RetryWarnings(saved, visiblePolicies(r, stored))...)
+	saved.Warnings = slices.Concat(adminapi.PatternWarnings(pattern), unmatched,
+		adminapi.RetryWarnings(saved, visiblePolicies(r, stored)))
 	return writeJSON(w, putStatus(e.Existed), saved)
+}
+
+// checkSubscriptionPolicy refuses the policy of a subscription while the cluster would store it without applying it.
+// Otherwise it returns the result of [adminapi.SubscriptionWarnings].
+func (a *api) checkSubscriptionPolicy(r *http.Request, pattern string) (warnings []string, err error) {
+	topic, name := command.CutSubscription(pattern)
+	if name == "" {
+		return nil, nil
+	}
+	var existing []string
+	level, err := read(a, r, func(v *state.View) uint32 {
+		existing = showAll(v.SubscriptionsOf(topic, a.now().UnixMilli()),
+			func(s *state.SubscriptionInfo) string { return s.Name })
+		return levelOf(v)
+	})
+	if needed := command.SubscriptionsHavePolicies; err == nil && !needed.In(level) {
+		err = withStatus(http.StatusNotImplemented, fmt.Errorf(`a policy for one subscription needs feature level %d, `+
+			`and the cluster is at %d: upgrade all nodes, then run "oncemq cluster finalize"`, needed.Level(), level))
+	}
+	if err != nil || !callerOf(r).canView(topic) {
+		return nil, err
+	}
+	return adminapi.SubscriptionWarnings(pattern, existing), nil
 }
 
 // visiblePolicies returns those of all that the caller may view.
 func visiblePolicies(r *http.Request, all []state.PolicyInfo) (visible []adminapi.Policy) {
 	for i := range all {
-		if callerOf(r).canView(all[i].Pattern) {
+		if callerOf(r).canView(addressesOf(all[i].Pattern)) {
 			shown, _ := showPolicy(&all[i])
 			visible = append(visible, shown)
 		}

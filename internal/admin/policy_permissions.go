@@ -74,7 +74,7 @@ func newPolicyChange(v *state.View, name string, values []command.PolicyValue) *
 
 // check returns the first permission that the author lacks, or nil.
 func (c *policyChange) check(author *command.Permit) *missingPermission {
-	if no := c.checkSource(author, c.pattern); no != nil {
+	if no := c.checkSource(author, addressesOf(c.pattern)); no != nil {
 		return no
 	}
 	// Its author could otherwise send a false name while the setting is off, and then move that message anywhere.

@@ -86,6 +86,27 @@ func TestPolicyChangesStayWithinTheAuthorsRights(t *testing.T) {
 	}
 }
 
+func TestPolicyOfASubscriptionNeedsThePermissionOnItsTopicAndItsLevel(t *testing.T) {
+	for _, tc := range []struct {
+		level          uint32
+		grant, pattern string
+		want           int
+	}{
+		{command.Level12, "paid", "paid::webhooks", http.StatusCreated},
+		{command.Level12, "shop.*", "shop.paid::web.hooks", http.StatusCreated},
+		{command.Level12, "shop.*", "shop.#::webhooks", http.StatusForbidden},
+		{command.Level12, "*.hooks", "paid::web.hooks", http.StatusForbidden},
+		{command.Level11, "paid", "paid::webhooks", http.StatusNotImplemented},
+	} {
+		b := newBroker(t, tc.level, command.Grant{Pattern: tc.grant, Perms: command.AllPerms})
+		status, answer := b.request(http.MethodPut, adminapi.Path("policies", tc.pattern), assignments(t, "max-in-flight=1"))
+		_, listed := b.request(http.MethodGet, adminapi.Path("policies"), nil)
+		if status != tc.want || strings.Contains(listed, tc.pattern) != (status == http.StatusCreated) {
+			t.Errorf("%+v: %d %s, and the list is %s", tc, status, answer, listed)
+		}
+	}
+}
+
 func TestOnlyAManagerOfTheClusterChangesQueueOf(t *testing.T) {
 	for pattern, allowed := range map[string]bool{"other": false, command.ClusterAddress: true} {
 		b := newBroker(t, command.Level6, command.Grant{Pattern: "#", Perms: command.AllPerms},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -113,6 +114,9 @@ func retryNow(a *api, w http.ResponseWriter, r *http.Request) error {
 	if body.DeadLetter && body.Body != nil {
 		return badRequest(errors.New("give either dead_letter or body, not both"))
 	}
+	if body.Group != "" && body.ID != "" {
+		return badRequest(errors.New("give either id or group, not both"))
+	}
 	if _, err := a.findAddress(r); err != nil {
 		return err
 	}
@@ -188,19 +192,24 @@ func endBackoffs(a *api, r *http.Request, body adminapi.RetryNow) (done adminapi
 	}
 	c := &command.BackoffEnd{Address: r.PathValue("name")}
 	places, err := read(a, r, func(v *state.View) []state.RetryPlace {
-		return v.Retries(c.Address).Places(after, command.MaxMoved)
+		all := v.Retries(c.Address).Places(after, command.MaxMoved)
+		places := slices.DeleteFunc(slices.Clone(all), func(p state.RetryPlace) bool {
+			return p.Subscription != all[0].Subscription
+		})
+		if n := len(places); n < len(all) || n == command.MaxMoved {
+			done.Next = showRetryID(places[n-1])
+		}
+		if body.Group != "" {
+			return v.Retries(c.Address).OfGroup(places, body.Group)
+		}
+		return places
 	})
 	if err != nil || len(places) == 0 {
 		return done, err
 	}
 	c.Subscription = places[0].Subscription
 	for _, place := range places {
-		if place.Subscription == c.Subscription {
-			c.Positions = append(c.Positions, place.Position)
-		}
-	}
-	if n := len(c.Positions); n < len(places) || n == command.MaxMoved {
-		done.Next = showRetryID(places[n-1])
+		c.Positions = append(c.Positions, place.Position)
 	}
 	e, err := a.change(r, c)
 	done.Messages = e.Number

@@ -14,6 +14,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
 	"github.com/oncemq/oncemq/internal/admin/diagnose"
+	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/config"
 	"github.com/oncemq/oncemq/internal/input"
 )
@@ -29,7 +30,8 @@ func policyCommand() *cobra.Command {
 	return noun("policy", `Manage policies: limits, redelivery and dead-lettering for addresses
 A pattern is a list of words separated by dots, where * matches one word and # any number:
 orders.eu, orders.*, orders.#, #. If several policies match an address, their settings are
-merged, and the more specific pattern wins. Settings:
+merged, and the more specific pattern wins. The pattern paid::webhooks is for one subscription of
+a topic, and takes max-rate, group-rate, max-in-flight and stall-time. Settings:
 
 `+settingsHelp(),
 		lister(adminapi.ListPolicies(), "List the policies, the least specific first", columns),
@@ -116,6 +118,16 @@ func storePolicy(c *call, write policyWriter) (policy adminapi.Policy, err error
 		return policy, err
 	}
 	policy = adminapi.Policy{Pattern: c.args[0], Settings: s, Warnings: adminapi.PatternWarnings(c.args[0])}
+	if topic, name := command.CutSubscription(policy.Pattern); name != "" {
+		f := adminapi.FieldsOf[adminapi.Subscription]()
+		if all, err := list(c, adminapi.ListSubscriptions().With(adminapi.Is(&f.Topic, topic))); err == nil {
+			var names []string
+			for i := range all {
+				names = append(names, all[i].Name)
+			}
+			policy.Warnings = append(policy.Warnings, adminapi.SubscriptionWarnings(policy.Pattern, names)...)
+		}
+	}
 	all, _ := list(c, adminapi.ListPolicies()) // the policy is stored, so a failure costs only a warning
 	for _, stored := range all {
 		if stored.Pattern == policy.Pattern {

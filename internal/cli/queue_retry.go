@@ -21,6 +21,7 @@ func retryCommand(kind string) *cobra.Command {
 			`"oncemq `+kind+` why" lists them. It needs feature level 9. For dead letters, use "oncemq dlq retry".`,
 		func(c *call) error { return retryNow(c, kind) })
 	c.Flags().String("id", "", `only the message with this `+"`ID`"+`, from "`+kind+` why"`)
+	c.Flags().String("group", "", "only the messages of the group with this `ID`")
 	c.Flags().Bool("dead-letter", false, "with --id, make the message a dead letter instead, so that its group goes on")
 	c.Flags().String("body", "", "with --id, first replace the body of the message on hold with this `FILE`"+orStdin)
 	return c
@@ -43,7 +44,10 @@ func (c *call) correction() (body []byte, err error) {
 }
 
 func retryNow(c *call, kind string) (err error) {
-	body := adminapi.RetryNow{ID: c.text("id"), DeadLetter: c.is("dead-letter")}
+	body := adminapi.RetryNow{ID: c.text("id"), Group: c.text("group"), DeadLetter: c.is("dead-letter")}
+	if c.Flags().Changed("group") && (body.Group == "" || c.Flags().Changed("id")) {
+		return fmt.Errorf("%w: name either one group with --group, or one message with --id", config.ErrUsage)
+	}
 	if body.ID == "" && (body.DeadLetter || c.Flags().Changed("id") || c.Flags().Changed("body")) {
 		return fmt.Errorf("%w: name one message with --id; oncemq %s why lists them", config.ErrUsage, kind)
 	}
@@ -63,6 +67,9 @@ func retryNow(c *call, kind string) (err error) {
 	}
 	if total.Messages == 0 && strings.HasPrefix(c.args[0], "DLQ.") {
 		c.PrintErrln("hint: to move dead letters back to their queue, use oncemq dlq retry")
+	}
+	if total.Messages == 0 && body.Group != "" {
+		c.PrintErrf("hint: no message of group %q waits for a retry; oncemq %s why lists those that do\n", body.Group, kind)
 	}
 	if body.DeadLetter {
 		return c.printResult(total, "message %s of %s %s is a dead letter", body.ID, kind, c.args[0])

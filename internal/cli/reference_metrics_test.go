@@ -60,6 +60,10 @@ func stateWithQuota() *state.View {
 	n.Apply(&command.PolicyPut{Pattern: "in", Values: []command.PolicyValue{
 		{Setting: command.DefaultTTL, Number: 1}, {Setting: command.StallTime, Number: 1000},
 	}})
+	n.Apply(&command.QueueCreate{Name: "paid", Routing: command.Multicast},
+		&command.SubscriptionCreate{Topic: "paid", Name: "mail", User: "shop", Shared: true},
+		&command.PolicyPut{Pattern: "paid::mail", Values: []command.PolicyValue{{Setting: command.StallTime, Number: 1000}}},
+		&command.Publish{Address: "paid", Message: message.AppendAMQPValue(nil, "unread")})
 	n.Apply(&command.Publish{Address: "in", Message: message.AppendAMQPValue(nil, "expired")})
 	n.Now += 2000
 	n.Apply(&command.Publish{Address: "in", Message: message.AppendAMQPValue(nil, "unread")})

@@ -168,8 +168,10 @@ groups:
       - record: oncemq:stall_age_seconds:overdue
         expr: >-
           max without (instance, pod) (
-          oncemq_stall_age_seconds > ignoring (kind, subscription, reason) group_left oncemq_stall_max_age_seconds
+          oncemq_stall_age_seconds > ignoring (kind, reason) group_left oncemq_subscription_stall_max_age_seconds
+          or (oncemq_stall_age_seconds > ignoring (kind, subscription, reason) group_left oncemq_stall_max_age_seconds
           or oncemq_stall_age_seconds > 900 unless ignoring (kind, subscription, reason) oncemq_stall_max_age_seconds)
+          unless ignoring (kind, reason) oncemq_subscription_stall_max_age_seconds)
       # A restart resets the age of "hung". So the alert goes on while the messages are old and a consumer is silent.
       - alert: OncemqConsumerHung
         expr: >-
@@ -197,6 +199,7 @@ groups:
         expr: >-
           (max without (reason) (max_over_time(oncemq:stall_age_seconds:overdue{reason=~"unread|behind"}[2m]))
           and on (job, namespace, service, queue) (max_over_time(oncemq_stall_max_age_seconds[2m])
+          or max_over_time(oncemq_subscription_stall_max_age_seconds[2m])
           or max_over_time(oncemq:stall_age_seconds:overdue{reason!="paused"}[2m] offset 4m))
           or max without (instance, pod) (min_over_time(oncemq_queue_oldest_message_age_seconds{queue!~"DLQ[.].*"}[4m])
           and oncemq_queue_oldest_message_age_seconds unless on (instance) oncemq_attention_entries) > 900)
@@ -208,7 +211,18 @@ groups:
           summary: >-
             A message in {{ $labels.queue }}{{ with $labels.subscription }}::{{ . }}{{ end }} has waited for too long.
           runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqqueuestuck
-      # This one fires beside the three above, so that a few old messages cannot hide an outage.
+      - alert: OncemqGroupFailing
+        expr: >-
+          max without (reason) (oncemq:stall_age_seconds:overdue{reason="failing"})
+          unless on (job, namespace, service, queue, subscription)
+          (oncemq:stall_age_seconds:overdue{reason=~"behind|unread"} or ALERTS{alertname="OncemqMessageLooping"})
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            A message in {{ $labels.queue }}{{ with $labels.subscription }}::{{ . }}{{ end }} keeps failing, and its group waits.
+          runbook_url: https://github.com/oncemq/oncemq/blob/HEAD/docs/operations/runbook.md#oncemqgroupfailing
+      # This one fires beside the four above, so that a few old messages cannot hide an outage.
       - alert: OncemqWorkStopped
         expr: max without (reason) (max_over_time(oncemq:stall_age_seconds:overdue{reason="stopped"}[2m]))
         for: 3m

@@ -36,6 +36,7 @@ tests:
       - {series: 'oncemq_stall_age_seconds{queue="j", reason="stopped"}', values: _x60 0+60x30}
       - {series: 'oncemq_stall_age_seconds{queue="e", reason="hung"}', values: 800x59 0+60x30}
       - {series: 'oncemq_stall_age_seconds{queue="f", reason="looping"}', values: _x60 0+60x30}
+      - {series: 'oncemq_stall_age_seconds{queue="k", reason="failing"}', values: _x60 0+60x30}
       - {series: 'oncemq_messages_dead_lettered_total{instance="a"}', values: 3x40 stale}
       - {series: 'oncemq_messages_dead_lettered_total{instance="b"}', values: _x41 3x30 4x20}
       - {series: 'oncemq_duplicate_ids_forgotten_total', values: 5x59 6+1x30}
@@ -75,6 +76,7 @@ tests:
           - {labels: '{alertname="OncemqQuotaReached"}', value: 1}
           - {labels: '{alertname="OncemqConsumerHung"}', value: 1}
           - {labels: '{alertname="OncemqMessageLooping"}', value: 1}
+          - {labels: '{alertname="OncemqGroupFailing"}', value: 1}
           - {labels: '{alertname="OncemqQueueStuck"}', value: 1}
           - {labels: '{alertname="OncemqWorkStopped"}', value: 1}
           - {labels: '{alertname="OncemqWorkLost"}', value: 1}
@@ -205,3 +207,23 @@ tests:
       - expr: max by (reason) (max_over_time(ALERTS{alertname="OncemqClientsRefused", alertstate="firing"}[30m]))
         eval_time: 24m
         exp_samples: [{labels: '{reason="permission"}', value: 1}]
+
+  # Of three subscriptions with old messages, one is strict, one is patient, and one has its topic's stall-time.
+  - interval: 1m
+    input_series:
+      - {series: 'oncemq_stall_age_seconds{queue="t", subscription="strict", reason="behind"}', values: 0+60x60}
+      - {series: 'oncemq_stall_age_seconds{queue="t", subscription="patient", reason="behind"}', values: 0+60x60}
+      - {series: 'oncemq_stall_age_seconds{queue="t", subscription="usual", reason="behind"}', values: 0+60x60}
+      - {series: 'oncemq_subscription_stall_max_age_seconds{queue="t", subscription="strict"}', values: 60x60}
+      - {series: 'oncemq_subscription_stall_max_age_seconds{queue="t", subscription="patient"}', values: 86400x60}
+      - {series: 'oncemq_stall_max_age_seconds{queue="t"}', values: 1800x60}
+    promql_expr_test:
+      - expr: count by (subscription) (ALERTS{alertname="OncemqQueueStuck", alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{subscription="strict"}', value: 1}
+      - expr: count by (subscription) (ALERTS{alertname="OncemqQueueStuck", alertstate="firing"})
+        eval_time: 55m
+        exp_samples:
+          - {labels: '{subscription="strict"}', value: 1}
+          - {labels: '{subscription="usual"}', value: 1}

@@ -22,7 +22,8 @@ type Policy struct {
 	Pattern  string    `json:"pattern"`
 	Settings Settings  `json:"settings"`
 	Changed  time.Time `json:"changed,omitzero"`
-	// Warnings are those of [PatternWarnings] and [RetryWarnings]. Only the answer to PUT has them.
+	// Warnings are those of [PatternWarnings], [SubscriptionWarnings] and [RetryWarnings]. Only the answer to PUT
+	// has them.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -60,6 +61,8 @@ func ShowSetting(v *command.PolicyValue) any {
 	case command.SettingFactor:
 		decimal := fmt.Sprintf("%d.%02d", v.Number/100, v.Number%100)
 		return json.Number(strings.TrimSuffix(strings.TrimRight(decimal, "0"), "."))
+	case command.SettingRate:
+		return command.Rate(v.Number).String()
 	case command.SettingNumber:
 	}
 	return v.Number
@@ -147,6 +150,13 @@ func parseSetting(info *command.SettingInfo, v any) (command.PolicyValue, error)
 		}
 		return x, fmt.Errorf("%w: %s must be a number with at most two decimal places, up to %d, not %s",
 			ErrSetting, info.Name, info.Max/100, input.Show(v))
+	case command.SettingRate:
+		rate, err := readRate(text + number.String())
+		if err != nil {
+			return x, fmt.Errorf("%w: %s %s: %w", ErrSetting, info.Name, input.Show(v), err)
+		}
+		x.Number = uint64(rate)
+		return x, nil
 	case command.SettingNumber:
 	}
 	n, err := strconv.ParseUint(number.String(), 10, 64)

@@ -8,6 +8,7 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -51,6 +52,10 @@ func ReadSetting(name, text string) (v any, err error) {
 		v, err = input.Bool(text)
 	case command.SettingFactor:
 		v, err = readFactor(text)
+	case command.SettingRate:
+		var rate command.Rate
+		rate, err = readRate(text)
+		v = rate.String()
 	case command.SettingNumber:
 		v, err = readNumber(info, text)
 	}
@@ -117,6 +122,34 @@ func readFactor(text string) (json.Number, error) {
 		return "", errors.New("it has more than two decimal places; round it")
 	}
 	return json.Number(strings.TrimSuffix(strings.TrimRight(r.FloatString(2), "0"), ".")), nil
+}
+
+// readRate reads 0, or a count and a period such as 100/s or 10/5m.
+func readRate(text string) (command.Rate, error) {
+	before, after, hasPeriod := strings.Cut(text, "/")
+	count, err := input.Number(before)
+	switch {
+	case err == nil && count == 0 && !hasPeriod:
+		return 0, nil
+	case err != nil || !hasPeriod:
+		return 0, errors.New("not a rate; write a whole number and a period, such as 100/s, 10/5m or 5000/h")
+	case count == 0:
+		return 0, errors.New("it would allow no delivery; write 0 for no limit, or pause the queue")
+	case count > command.MaxRateCount:
+		return 0, fmt.Errorf("too many; write at most %d", command.MaxRateCount)
+	}
+	if after = input.Clean(after); strings.IndexFunc(after, unicode.IsLetter) == 0 {
+		after = "1" + after
+	}
+	period, err := input.Duration(after)
+	switch ms := uint64(period.Milliseconds()); {
+	case err != nil:
+		return 0, fmt.Errorf("its period: %w", err)
+	case ms < command.MinRatePeriod || ms > command.MaxRatePeriod || period%time.Millisecond != 0:
+		return 0, errors.New("its period must be from 1s to 366d, in whole milliseconds")
+	default:
+		return command.NewRate(count, ms), nil
+	}
 }
 
 func readNumber(info *command.SettingInfo, text string) (_ json.Number, err error) {

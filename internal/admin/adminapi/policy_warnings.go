@@ -1,12 +1,15 @@
 package adminapi
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/broker/pattern"
+	"github.com/oncemq/oncemq/internal/input"
 )
 
 // PatternWarnings returns a sentence if a valid pattern of a policy can match no address, or looks like another
@@ -14,9 +17,8 @@ import (
 func PatternWarnings(text string) []string {
 	const events = command.EventsPrefix + command.AnyWords
 	var why string
+	text, _ = command.CutSubscription(text)
 	switch {
-	case strings.Contains(text, "::"):
-		why = `matches no address, because no name contains "::"; name the queue or the topic alone`
 	case strings.ContainsFunc(text, unicode.IsControl):
 		why = "matches no address, because no name contains control characters"
 	case strings.HasPrefix(text, "$") && (text+"." == command.EventsPrefix || !pattern.Overlaps(text, events)):
@@ -27,6 +29,17 @@ func PatternWarnings(text string) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("the pattern %q %s", text, why)}
+}
+
+// SubscriptionWarnings returns a sentence if a policy names a subscription of one topic that is not among the existing.
+// Such a policy is accepted, because it should be there before its consumers start.
+func SubscriptionWarnings(text string, existing []string) []string {
+	topic, name := command.CutSubscription(text)
+	if name == "" || command.IsWildcard(topic) || slices.Contains(existing, name) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the policy limits nothing yet, because no topic %q has a subscription %q%s",
+		topic, name, cmp.Or(input.DidYouMean(name, existing), "; a queue's policy has just the queue's name"))}
 }
 
 // RetryWarnings returns a sentence for each policy whose settings override a retry-for. It reports only the cases in

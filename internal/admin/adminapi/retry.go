@@ -54,6 +54,8 @@ type WaitingRetries struct {
 type RetryNow struct {
 	// ID is that of one WaitingRetry, or empty for all.
 	ID string `json:"id,omitempty"`
+	// Group limits the retry to the messages with this group ID. It cannot be combined with an ID.
+	Group string `json:"group,omitempty"`
 	// DeadLetter makes the message a dead letter instead. It needs an ID.
 	DeadLetter bool `json:"dead_letter,omitempty"`
 	// Body replaces the text or bytes of the message, which must be on hold. It needs an ID, and has up to 512 KiB.

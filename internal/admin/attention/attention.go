@@ -18,8 +18,8 @@ const ReasonAlarm = "alarm"
 
 // Concern is one entry of the list.
 type Concern struct {
-	// Reason is full, held-back, quota, dropping, losing, on-hold, expiring, hung, looping, unread, behind, paused,
-	// nearly-full, schedule, blocked, refused, forgetting or alarm.
+	// Reason is full, held-back, quota, dropping, losing, on-hold, expiring, hung, looping, unread, behind, failing,
+	// paused, nearly-full, schedule, blocked, refused, forgetting or alarm.
 	Reason string `json:"reason"`
 	// Address is empty for an alarm, and for some refusals. Subscription is the name of the stalled subscription, or of
 	// the one that keeps most of a topic's messages.
@@ -58,7 +58,7 @@ func (c Cure) String() string {
 var urgency = []state.ProblemKind{
 	state.ProblemFull, state.ProblemHeldBack, state.ProblemQuota, state.ProblemDropping, state.ProblemLosing,
 	state.ProblemOnHold, state.ProblemExpiring, state.ProblemHung, state.ProblemLooping, state.ProblemUnread,
-	state.ProblemBehind, state.ProblemPaused, state.ProblemNearlyFull,
+	state.ProblemBehind, state.ProblemFailing, state.ProblemPaused, state.ProblemNearlyFull,
 }
 
 // Select returns the problems that need attention, the most urgent first. A stall must have lasted for its policy's

@@ -42,6 +42,8 @@ func describeStall(p *state.Problem, program Program) string {
 	case p.Kind == state.ProblemLooping:
 		return fmt.Sprintf("a message in %s has been delivered %d times in %v, now to %s%s",
 			source, p.Consumer.Attempts, age, client(p.Consumer, program), failuresOf(p.Consumer))
+	case p.Kind == state.ProblemFailing:
+		return fmt.Sprintf("a message in %s has been due for %v and is still being retried, so its group waits", source, age)
 	case p.Kind == state.ProblemUnread:
 		return fmt.Sprintf("%s is not being read, and its backlog of %d has waited for %v", source, h.Waiting, age)
 	}
@@ -82,17 +84,25 @@ func causesOf(p *state.Problem) (causes []string) {
 		add(true, "a busy consumer, on connection %s, holds %d messages and their serial groups; unless it works on them "+
 			"all at once, lower its prefetch, so that the other consumers get them", connectionID(c), c.Held)
 	}
+	add(len(b.Census.Largest) > 0, "%s", describeCensus(b.Census, h.Waiting))
 	if h.Waiting == 0 || b.Paused {
 		return causes
 	}
 	add(h.Consumers == 0, "no consumer is attached")
-	if limit := b.Groups.InFlightLimit; limit != 0 {
-		add(true, "max-in-flight is %d, and %d are in flight, so the others wait", limit, h.InFlight)
+	g := &b.Groups
+	add(g.InFlightLimit != 0, "max-in-flight is %d, and %d are in flight, so the others wait", g.InFlightLimit, h.InFlight)
+	add(g.MaxRate != 0, "max-rate is %v, so the waiting messages need at least %v",
+		g.MaxRate, timeFor(h.Waiting, g.MaxRate))
+	add(g.GroupRate != 0 && !g.AtRateMemory,
+		"group-rate is %v, so a group with more messages waits, while the others go on", g.GroupRate)
+	add(g.AtRateMemory, "group-rate is %v, and so many groups have had a delivery in that time that they fill their part "+
+		"of the memory; deliveries go on as those are forgotten", g.GroupRate)
+	if g.InFlightLimit != 0 || g.MaxRate != 0 || g.AtRateMemory {
 		return causes
 	}
 	add(h.Consumers > 0 && b.Idle+b.Selective == 0 && b.LastError == "",
 		"its consumers have no credit: they are busy, stopped, or too few")
-	add(b.Selective > 0 && b.Idle == 0 && !b.Groups.Serial && !b.Groups.Halted,
+	add(b.Selective > 0 && b.Idle == 0 && !b.Groups.Serial && !b.Groups.Halted && g.GroupRate == 0,
 		"the consumers with credit have selectors that match no waiting message")
 	add(b.Refused > 0, "%d were settled as undeliverable-here, and only a new consumer gets them", b.Refused)
 	add(b.Exclusive && h.Consumers > 0, "it is exclusive, so only one consumer gets messages")
@@ -101,14 +111,34 @@ func causesOf(p *state.Problem) (causes []string) {
 	add(b.Groups.AtMemoryLimit, "so many groups wait that no further one is started: give the nodes more memory")
 	add(b.Groups.Sticky, "consumers are idle, because each group stays with its first consumer; to share the groups%s: %s",
 		AfterUpgrade(p.Level, command.SerialGroups), update(p, "groups=serial"))
-	add(b.Group != "", "of the groups in flight, %.200q has the most messages waiting", b.Group)
 	return causes
+}
+
+// describeCensus names the largest groups, and says how much of the backlog was read for that.
+func describeCensus(c state.Census, waiting uint64) string {
+	var parts []string
+	for _, g := range c.Largest {
+		parts = append(parts, fmt.Sprintf("%.200q has %d", g.ID, g.Messages))
+	}
+	read := fmt.Sprint("all ", c.Read)
+	if c.Read < waiting {
+		read = fmt.Sprintf("the first %d of %d", c.Read, waiting)
+	}
+	return fmt.Sprintf("among %s waiting messages, group %s", read, strings.Join(parts, ", "))
+}
+
+// timeFor returns how long so many deliveries take at a rate, up to a hundred years. It is 0 if the rate is.
+func timeFor(messages uint64, r command.Rate) time.Duration {
+	periods := float64(messages) / float64(max(r.Count(), 1))
+	return seconds(uint64(min(periods*float64(r.Period())/1000, 100*366*24*3600)))
 }
 
 // stallCures takes the stall-time that applies to p.
 func stallCures(p *state.Problem, program Program, stallTime time.Duration) []Cure {
 	h := &p.Holders[0]
 	switch {
+	case p.Kind == state.ProblemFailing:
+		return []Cure{removeErrors}
 	case p.Kind == state.ProblemOnHold:
 		return []Cure{{"once the cause of the last errors has gone, retry", Command(KindOf(p)+" retry", p.Address)}}
 	case p.Kind == state.ProblemExpiring:
@@ -139,13 +169,31 @@ func stallCures(p *state.Problem, program Program, stallTime time.Duration) []Cu
 	return append(cures, unsubscribeCures(p)...)
 }
 
-// relaxCures offers another stall-time only for a queue. A topic's would silence its other subscriptions too, and a
-// wildcard's every address that it matches.
+// relaxCures offers another stall-time only for a queue or one subscription. A topic's would silence its other
+// subscriptions too, and a wildcard's every address that it matches.
 func relaxCures(p *state.Problem, text, stallTime string) []Cure {
-	if p.Topic {
+	if p.Topic && (!mayHavePolicy(p) || command.IsWildcard(p.Address)) {
 		return nil
 	}
-	return []Cure{{text + AfterUpgrade(p.Level, command.StallTimes), update(p, "stall-time="+stallTime)}}
+	return []Cure{{text + AfterUpgrade(p.Level, command.StallTimes), updateLimit(p, "stall-time="+stallTime)}}
+}
+
+// mayHavePolicy reports whether p is about a subscription that a policy can name.
+func mayHavePolicy(p *state.Problem) bool {
+	return p.Topic && command.SubscriptionsHavePolicies.In(p.Level) &&
+		state.CheckPolicy(p.Address+"::"+SubscriptionOf(p), nil) == nil
+}
+
+// updateLimit is like update, but leaves the other subscriptions of a topic alone if it can.
+func updateLimit(p *state.Problem, setting string) string {
+	if mayHavePolicy(p) {
+		return Command("policy update", p.Address+"::"+SubscriptionOf(p), setting)
+	}
+	return update(p, setting)
+}
+
+func doubledRate(r command.Rate) string {
+	return command.NewRate(min(2*r.Count(), command.MaxRateCount), r.Period()).String()
 }
 
 // doubledTime stays within the limit of a setting.
@@ -154,21 +202,31 @@ func doubledTime(s command.Setting, d time.Duration) string {
 	return strings.Replace(text, "h0m0s", "h", 1)
 }
 
+var removeErrors = Cure{Text: "remove the cause of the last errors"}
+
+const raiseRate = "send less, or raise the limit if what the handlers call can take more"
+
 // backlogCures advises more consumers only if they would get messages.
 func backlogCures(p *state.Problem) []Cure {
 	h, b := &p.Holders[0], p.Backlog
 	cures := []Cure{}
 	if h.Retrying > 0 || b.LastError != "" {
-		cures = append(cures, Cure{Text: "remove the cause of the last errors"})
+		cures = append(cures, removeErrors)
 	}
 	switch {
-	case b.Paused, b.Groups.Halted && b.Idle+b.Selective > 0: // the consumers are not what is missing
+	case b.Paused, b.Groups.Halted && b.Idle+b.Selective > 0 && b.Groups.MaxRate == 0: // no consumer is missing
 	case b.LastError != "" && b.Stopped >= uint64(explainedAfter.Seconds()) && h.Consumers > 0: // nor if all fail
 	case b.Groups.InFlightLimit != 0:
 		cures = append(cures, Cure{
 			"make the handlers faster, or raise the limit if what they call can take more",
-			update(p, fmt.Sprint("max-in-flight=", 2*uint64(b.Groups.InFlightLimit))),
+			updateLimit(p, fmt.Sprint("max-in-flight=", 2*uint64(b.Groups.InFlightLimit))),
 		})
+	case b.Groups.MaxRate != 0 && h.Consumers > 0:
+		cures = append(cures, Cure{raiseRate, updateLimit(p, "max-rate="+doubledRate(b.Groups.MaxRate))})
+	case b.Groups.AtRateMemory:
+		cures = append(cures, Cure{Text: "give the nodes more memory, or use max-rate instead of group-rate"})
+	case b.Groups.GroupRate != 0 && b.Idle+b.Selective > 0:
+		cures = append(cures, Cure{raiseRate, updateLimit(p, "group-rate="+doubledRate(b.Groups.GroupRate))})
 	case b.Held > 0 && (b.Exclusive || (h.Waiting > 0 && b.Idle > 0)):
 		cures = append(cures, Cure{Text: "make the busy handlers faster, because more consumers would get nothing"})
 	case b.Held > 0 && h.Waiting == 0:

@@ -313,5 +313,7 @@ func TestAdviceForOneSubscriptionSilencesNoOther(t *testing.T) {
 	b.subscribe("q", "a")
 	b.send("q", 1, body(1))
 	b.pass(time.Hour)
-	b.wantWhy(map[string]int{"no consumer is attached": 1, "stall-time": 0, `"topic://q::a" again`: 1})
+	b.wantWhy(map[string]int{
+		"no consumer is attached": 1, "stall-time": 1, "policy update q::a stall-time": 1, `"topic://q::a" again`: 1,
+	})
 }

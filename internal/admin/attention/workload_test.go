@@ -440,7 +440,7 @@ func (w *workload) compare() {
 				return c.Subscription == l.subscription && slices.Contains(reasons, c.Reason)
 			})
 		}
-		isOld := shows("hung", "looping", "unread", "behind")
+		isOld := shows("hung", "looping", "unread", "behind", "failing")
 		isStopped := slices.ContainsFunc(list, func(c Concern) bool {
 			return c.Subscription == l.subscription && c.Stopped > 0
 		})

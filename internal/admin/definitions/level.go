@@ -59,6 +59,9 @@ func (c *Change) level() (level uint32, err error) {
 	var put command.Command
 	switch to := c.To.(type) {
 	case adminapi.Settings:
+		if _, subscription := command.CutSubscription(c.Name); subscription != "" {
+			return command.SubscriptionsHavePolicies.Level(), nil
+		}
 		put, err = policyPut(to)
 	case adminapi.Access:
 		access := &command.AccessPut{}

@@ -76,21 +76,21 @@ func collectBlocked(s series, all []refused.Blocked) {
 }
 
 // collectStalls reports the stalls of the named addresses, and their policies' limits. A topic may have very many
-// subscriptions, so only those in entries get their own series.
+// subscriptions, so only those in entries, or with a stall-time of their own, get their own series.
 func (x *State) collectStalls(s series, named map[string]bool, entries map[problemLabels]bool) {
 	type reader struct{ queue, subscription string }
 	listed := map[reader]bool{}
 	for l := range entries {
 		listed[reader{l.queue, l.subscription}] = true
 	}
-	ages, limits := map[problemLabels]uint64{}, map[string]uint64{}
+	ages, limits := map[problemLabels]uint64{}, map[reader]uint64{}
 	for i := range x.problems {
 		p := &x.problems[i]
 		if !p.Kind.IsStall() || !named[p.Address] {
 			continue
 		}
 		l := labelsOf(p)
-		if !listed[reader{l.queue, l.subscription}] {
+		if !listed[reader{l.queue, l.subscription}] && !p.OwnStallTime {
 			l.subscription = ""
 		}
 		ages[l] = max(ages[l], p.Age)
@@ -98,16 +98,23 @@ func (x *State) collectStalls(s series, named map[string]bool, entries map[probl
 			l.reason = "stopped"
 			ages[l] = max(ages[l], p.Backlog.Stopped)
 		}
-		if p.StallTime != 0 {
-			limits[p.Address] = p.StallTime
+		if p.OwnStallTime {
+			limits[reader{l.queue, l.subscription}] = p.StallTime
+		} else if p.StallTime != 0 {
+			limits[reader{queue: l.queue}] = p.StallTime
 		}
 	}
 	for l, age := range ages {
-		s.put("stall_age_seconds", "How long messages have been hung, looping, unread, behind, dropping or paused, or "+
-			"all work has been stopped. A subscription is named once it needs attention.", float64(age), l.pairs()...)
+		s.put("stall_age_seconds", "How long messages have been hung, looping, unread, behind, failing, dropping or "+
+			"paused, or all work has been stopped. A subscription is named once it needs attention.", float64(age), l.pairs()...)
 	}
-	for queue, limit := range limits {
-		s.put("stall_max_age_seconds", "The stall-time of a stalled queue or topic, if a policy sets it.",
-			float64(limit), "queue", queue)
+	for r, limit := range limits {
+		if r.subscription == "" {
+			s.put("stall_max_age_seconds", "The stall-time of a stalled queue or topic, if a policy sets it.",
+				float64(limit), "queue", r.queue)
+			continue
+		}
+		s.put("subscription_stall_max_age_seconds", "The stall-time of a stalled subscription, if it has its own.",
+			float64(limit), "queue", r.queue, "subscription", r.subscription)
 	}
 }

@@ -23,6 +23,7 @@ func (d drill) staysQuiet() {
 	d.keepWorking("slow", func() { cluster.Hold(7 * minute) })
 	d.run("oncemq policy set nightly stall-time=1d")
 	d.send("nightly", 1)
+	d.startHealthyRates()
 	d.mistypeAndScan()
 	d.startHealthyJMS()
 	d.run("oncemq policy set # auto-create=false")
@@ -36,8 +37,21 @@ func (d drill) staysQuiet() {
 	}
 	d.takes("nightly")()
 	d.run("oncemq queue purge paused --yes")
-	for _, queue := range []string{"ring", "delayed", "slow", "requests"} {
+	for _, queue := range []string{"ring", "delayed", "slow", "requests", "limited", "imports"} {
 		d.run("oncemq policy set " + queue + " stall-time=0") // its worker ends with this test
+	}
+}
+
+// startHealthyRates runs a queue that works a burst off within its max-rate, and one in which a single customer's
+// import waits for its group-rate all the time.
+func (d drill) startHealthyRates() {
+	d.run("oncemq queue create limited max-rate=20/s")
+	d.run("oncemq queue create imports group-rate=1/s")
+	d.send("limited", backlog)
+	d.keepSending("imports", 100*time.Millisecond, oncemq.Message{GroupID: "acme"})
+	for _, queue := range []string{"limited", "imports"} {
+		d.keepSending(queue, minute/4, oncemq.Message{})
+		d.keepWorking(queue, func() {})
 	}
 }
 

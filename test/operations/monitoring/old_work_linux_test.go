@@ -27,6 +27,8 @@ var oldWork = []incident{
 	{"old backlog that was retried, delayed or returned", stuck, fallBehind, "Start or add consumers"},
 	{"old backlog in four JMS prefetches", stuck, prefetchBacklogs, "lower their prefetch"},
 	{"old message with a long back-off", stuck, backOff, "oncemq KIND retry QUEUE"},
+	{"old message of one failing customer", "OncemqGroupFailing", failOneCustomer, "oncemq KIND retry QUEUE --group GROUP"},
+	{"old backlog that has outgrown its rate", stuck, outgrowRate, "raise that limit"},
 	{"old messages of a listener that never commits", stuck, neverCommit, "Start or add consumers"},
 	{"old messages of DUPS_OK listeners", hung, acknowledgeLazily, "add `dupsOKBatchSize=0`"},
 	{"old payment with its own stall-time", stuck, abandonPayment, "Start or add consumers"},
@@ -120,6 +122,34 @@ func backOff(d drill) planted {
 		}
 	})
 	return planted{object: "claims", culprit: "no such policy", byHand: func() { repaired.Store(true) }}
+}
+
+func failOneCustomer(d drill) planted {
+	d.run("oncemq queue create hooks redelivery-delay=1h")
+	d.run("oncemq msg send hooks first --group acme")
+	d.run("oncemq msg send hooks second --group acme")
+	in := d.receiver("hooks", nil, nil)
+	delivery, err := in.Receive(d.context())
+	testkit.Must(d, err)
+	testkit.Must(d, delivery.Fail(d.context(), errors.New("its server is down")))
+	testkit.Must(d, in.Close(d.context()))
+	d.keepSending("hooks", minute/4, oncemq.Message{})
+	d.keepWorking("hooks", func() {})
+	return planted{object: "hooks", culprit: "its server is down", words: []string{"GROUP", "acme"}, byHand: func() {
+		cluster.Hold(8 * minute) // until the other alerts about old messages would fire
+		if all := d.firing(); len(all) != 1 {
+			d.Error("one customer raises", all)
+		}
+	}}
+}
+
+func outgrowRate(d drill) planted {
+	d.run("oncemq queue create mails max-rate=2/s")
+	d.keepWorking("mails", func() {})
+	d.send("mails", backlog)
+	return planted{object: "mails", culprit: "max-rate is 2/s", byHand: func() {
+		d.run("oncemq queue update mails max-rate=1000/s")
+	}}
 }
 
 func neverCommit(d drill) planted {

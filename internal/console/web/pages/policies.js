@@ -72,7 +72,7 @@ async function askEdit(pattern) {
   const old = pattern && await unless(beginEdit(["policies", pattern], (p) => Object.fromEntries(entriesOf(p))), 404);
   const patternField = {
     name: "pattern", label: "Pattern", required: true, placeholder: "orders.#",
-    hint: "* matches one word of a name, and # any number of words.",
+    hint: "* matches one word of a name, and # any number of words. paid::webhooks is one subscription of a topic.",
   };
   /** @type {API.Risk} */
   let said;
