@@ -6,6 +6,7 @@ import jakarta.jms.JMSException;
 import jakarta.jms.QueueConnection;
 import jakarta.jms.TopicConnection;
 import java.net.URI;
+import java.net.URISyntaxException;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
@@ -94,6 +95,20 @@ public class OncemqConnectionFactory extends JmsConnectionFactory {
     public OncemqConnectionFactory(String username, String password, String remoteURI) {
         this(username, password);
         setRemoteURI(remoteURI);
+    }
+
+    /** Unlike Qpid's, its IllegalArgumentException does not repeat a malformed URI, which can have a password. */
+    @Override
+    public void setRemoteURI(String remoteURI) {
+        try {
+            super.setRemoteURI(remoteURI);
+        } catch (IllegalArgumentException e) {
+            if (e.getCause() instanceof URISyntaxException) {
+                throw new IllegalArgumentException("the URI is malformed, as by a special character without "
+                        + "percent-encoding: " + ((URISyntaxException) e.getCause()).getReason());
+            }
+            throw e;
+        }
     }
 
     /**

@@ -179,6 +179,11 @@ public final class OutboxMessage {
         return this;
     }
 
+    /** Returns the address that {@link #replyTo} has set, or null. */
+    public String getReplyTo() {
+        return fields.getReplyTo();
+    }
+
     /** Sets the priority, from 0 to 9. The default is 4. */
     public OutboxMessage priority(int priority) {
         require(priority >= 0 && priority <= 9, "the priority must be from 0 to 9");
@@ -193,10 +198,9 @@ public final class OutboxMessage {
         return this;
     }
 
-    /** Keeps the message from consumers for that long after the add. */
+    /** Keeps the message from consumers for that long after the add. A negative delay has passed, and means now. */
     public OutboxMessage deliveryDelay(Duration delay) {
-        require(!delay.isNegative(), "the delivery delay must not be negative");
-        annotations.put(OutboxCodec.DELAY, delay.toMillis());
+        annotations.put(OutboxCodec.DELAY, delay.isNegative() ? 0L : delay.toMillis());
         return this;
     }
 

@@ -42,14 +42,14 @@ final class DatabaseWiring {
         if (hasInbox || isOutboxInjected()) {
             routing(beans, inboxes.database).ifPresent(findings::add);
             checkDurable();
-        } else if (divertsTemplates && isTemplateInjected()) {
+        } else if (divertsTemplates && usersOfTemplates(beans).findAny().isPresent()) {
             checkDurable();
         }
         if (hasInbox && targetsOf(inboxes.database).anyMatch(DatabaseWiring::lacksTimeLimit)) {
             String name = beans.nameOf(inboxes.database);
-            findings.add(new Finding(SOCKET_TIMEOUT, name, "has no socketTimeout, so an @Inbox listener can wait "
-                    + "for ever after a failover of the database",
-                    "Add socketTimeout=30 (30000 for MySQL and MariaDB) to its URL, or set "
+            findings.add(new Finding(SOCKET_TIMEOUT, name, "has no socketTimeout, so an @Inbox listener can hang if "
+                    + "the database falls silent just before or after its transaction",
+                    "Add socketTimeout=30000 to its URL, or set "
                     + "spring.datasource.hikari.data-source-properties.socketTimeout"));
         }
         return findings;
@@ -96,12 +96,12 @@ final class DatabaseWiring {
                 .anyMatch(user -> !OncemqDatabaseAutoConfiguration.OWN_USERS.contains(user));
     }
 
-    /** Boot creates its templates in every application, and gives them to each other. */
-    private boolean isTemplateInjected() {
+    /** Returns the names of the beans with a template. Boot always creates templates, and gives them to each other. */
+    static Stream<String> usersOfTemplates(Beans beans) {
         List<String> templates = Stream.of(beans.factory().getSingletonNames())
                 .filter(name -> isTemplate(beans.finished(name))).toList();
         return templates.stream().flatMap(name -> Stream.of(beans.factory().getDependentBeans(name)))
-                .anyMatch(user -> !templates.contains(user));
+                .filter(user -> !templates.contains(user));
     }
 
     private static boolean isTemplate(Object bean) {
@@ -130,9 +130,12 @@ final class DatabaseWiring {
         return SETTINGS.stream().map(getter -> Beans.property(source, getter)).toList().toString();
     }
 
-    /** It is false for a data source that does not show its URL. */
+    /**
+     * The drivers of MySQL and MariaDB ask the server for each change of auto-commit, which is beyond the reach of a
+     * {@link SilenceLimit}. It is false for a data source that does not show its URL.
+     */
     private static boolean lacksTimeLimit(DataSource source) {
         String settings = settingsOf(source);
-        return KNOWN_DRIVER.matcher(settings).find() && !TIME_LIMIT.matcher(settings).find();
+        return MYSQL.matcher(settings).find() && !TIME_LIMIT.matcher(settings).find();
     }
 }

@@ -2,6 +2,7 @@ package io.github.oncemq.spring;
 
 import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
+import jakarta.jms.Destination;
 import jakarta.jms.JMSException;
 import jakarta.jms.MessageConsumer;
 import jakarta.jms.MessageProducer;
@@ -77,7 +78,7 @@ final class DivertedSession {
             case "getAcknowledgeMode" -> mode;
             default -> real.answer(call);
         };
-        return result instanceof MessageConsumer ? watch(result, call.method().getReturnType()) : result;
+        return result instanceof MessageConsumer ? watch(result, call) : result;
     }
 
     /** Spring would close the session without a further commit, and so drop what a callback sends after the end. */
@@ -95,14 +96,20 @@ final class DivertedSession {
         });
     }
 
-    private Object watch(Object consumer, Class<?> type) {
+    private Object watch(Object consumer, Proxies.Call creation) {
         consumers.add(consumer);
-        return Proxies.of(type, consumer, call -> {
+        return Proxies.of(creation.method().getReturnType(), consumer, call -> {
             if (call.name().equals("close")) {
                 consumers.remove(consumer);
+            } else if (waitsForEver(call)) {
+                sends.requireNoRequestFor((Destination) creation.arguments()[0]);
             }
             return call.proceed();
         });
+    }
+
+    private static boolean waitsForEver(Proxies.Call call) {
+        return call.name().equals("receive") && (call.arguments().length == 0 || call.arguments()[0].equals(0L));
     }
 
     /** A connection or session that is opened by the first call that needs it. */

@@ -14,6 +14,7 @@ final class FailoverUri {
 
     private static final String FAILOVER = "failover:";
     private static final Pattern SCHEME = Pattern.compile("amqp(ws)?s?");
+    private static final Pattern OPTION = Pattern.compile("[?&]\\w+\\.[\\w.]+=[^&]*");
     private static final Pattern NODE_OPTION = Pattern.compile("(transport|amqp|provider)\\..*");
 
     private final List<URI> nodes = new ArrayList<>();
@@ -22,6 +23,7 @@ final class FailoverUri {
     /** Reads a list of addresses with optional options, or a failover URI. It throws IllegalArgumentException. */
     FailoverUri(String url) {
         String text = url.strip();
+        refuseUser(OPTION.matcher(text).replaceAll("")); // before a comma or a ? in its password can cut it off
         String list = text.split("\\?", 2)[0];
         String query = text.substring(list.length());
         if (text.startsWith(FAILOVER + "(") && text.contains(")")) {
@@ -38,11 +40,15 @@ final class FailoverUri {
         }
     }
 
-    /** An address without a scheme has that of the first. */
-    private URI parse(String address) {
-        if (address.contains("@")) {
+    private static void refuseUser(String addresses) {
+        if (addresses.contains("@")) {
             throw new IllegalArgumentException("oncemq.url has a user in it: set oncemq.user and oncemq.password");
         }
+    }
+
+    /** An address without a scheme has that of the first. */
+    private URI parse(String address) {
+        refuseUser(address);
         boolean isWhole = address.contains("://") || nodes.isEmpty();
         String whole = isWhole ? address : nodes.get(0).getScheme() + "://" + address;
         try {

@@ -1,14 +1,18 @@
 package io.github.oncemq.spring;
 
 import io.github.oncemq.jms.Failures;
+import io.github.oncemq.jms.RetryAfter;
 import jakarta.jms.ConnectionFactory;
 import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import java.lang.reflect.Modifier;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.jms.listener.adapter.ListenerExecutionFailedException;
+import org.springframework.util.ErrorHandler;
 
 /**
  * Reports a listener's exception before its container rolls back. An ErrorHandler would get it only afterwards.
@@ -21,6 +25,18 @@ record FailureReporter(ConnectionFactory connections) implements MethodIntercept
         factory.setProxyTargetClass(!Modifier.isFinal(listener.getClass().getModifiers()));
         factory.addAdvice(new FailureReporter(connections));
         return factory.getProxy(listener.getClass().getClassLoader());
+    }
+
+    /** Returns an ErrorHandler that logs as the container does without one, except that RetryAfter is no fault. */
+    static ErrorHandler logFor(Object container) {
+        Logger log = LoggerFactory.getLogger(container.getClass());
+        return error -> {
+            if (InboxListener.choiceIn(error) instanceof RetryAfter pause) {
+                log.debug("A listener has postponed its message: {}", pause.getMessage());
+            } else {
+                log.warn("Execution of JMS message listener failed, and no ErrorHandler has been set.", error);
+            }
+        };
     }
 
     @Override

@@ -10,6 +10,7 @@ import jakarta.jms.JMSException;
 import jakarta.jms.Message;
 import jakarta.jms.Session;
 import jakarta.jms.StreamMessage;
+import java.net.SocketTimeoutException;
 import java.sql.SQLException;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -72,6 +73,11 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
         return error instanceof RetryLater || error instanceof Reject;
     }
 
+    /** Returns the outermost RetryLater or Reject among an error and its causes, or null. */
+    static Throwable choiceIn(Throwable error) {
+        return firstCause(error, InboxListener::isChoice);
+    }
+
     /** Returns the outermost match among an error and its causes, or null. */
     private static Throwable firstCause(Throwable error, Predicate<Throwable> matches) {
         return Stream.iterate(error, cause -> cause != null, Throwable::getCause).limit(MAX_CAUSES)
@@ -84,8 +90,8 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
                 attempt(message, session);
                 return;
             } catch (JMSException | RuntimeException e) {
-                if (DatabaseRetry.isTransient(e) && firstCause(e, InboxListener::isChoice) == null) {
-                    throw new RetryLater(String.valueOf(firstCause(e, SQLException.class::isInstance)), e);
+                if (DatabaseRetry.isTransient(e) && choiceIn(e) == null) {
+                    throw new RetryLater(reasonOf(e), e);
                 }
                 throw e;
             }
@@ -98,6 +104,13 @@ final class InboxListener implements SessionAwareMessageListener<Message> {
             }
             attempt(message, session);
         });
+    }
+
+    private static String reasonOf(Exception trouble) {
+        String reason = String.valueOf(firstCause(trouble, SQLException.class::isInstance));
+        return firstCause(trouble, SocketTimeoutException.class::isInstance) == null ? reason
+                : "the database has not answered in time; if a statement needs longer, raise socketTimeout, or without "
+                        + "that the timeout of @Transactional: " + reason;
     }
 
     /**

@@ -24,15 +24,17 @@ final class InboxTransaction {
     private final io.github.oncemq.jms.Inbox inbox;
     private final OutboxTemplate outbox;
     private final Semaphore turns;
+    private final boolean limitsSilence;
 
     InboxTransaction(DataSource database, PlatformTransactionManager manager, TransactionDefinition definition,
-            io.github.oncemq.jms.Inbox inbox, OutboxTemplate outbox, Semaphore turns) {
+            io.github.oncemq.jms.Inbox inbox, OutboxTemplate outbox, Semaphore turns, boolean limitsSilence) {
         jdbc = new JdbcTemplate(database);
         this.manager = manager;
         this.definition = definition;
         this.inbox = inbox;
         this.outbox = outbox;
         this.turns = turns;
+        this.limitsSilence = limitsSilence;
     }
 
     /** Waits for a turn, and commits the work together with the message's ID, unless the message is a repeat. */
@@ -57,6 +59,9 @@ final class InboxTransaction {
             if (!TransactionSynchronizationManager.hasResource(jdbc.getDataSource())) {
                 throw new IllegalStateException("@Inbox needs the transaction manager of the primary DataSource, not "
                         + manager.getClass().getSimpleName() + ": name it in @Transactional");
+            }
+            if (limitsSilence) {
+                SilenceLimit.register(jdbc.getDataSource());
             }
             check = CommitCheck.register(jdbc.getDataSource());
             if (record(message)) {

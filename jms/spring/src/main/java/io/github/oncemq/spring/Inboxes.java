@@ -73,8 +73,9 @@ final class Inboxes extends PeriodicTask {
         }
         PlatformTransactionManager manager = managerOf(attribute);
         managers.put(endpoint, manager);
+        boolean waitsForEver = beans.getBean(WiringCheck.class).acceptsAny(DatabaseWiring.SOCKET_TIMEOUT);
         InboxTransaction transaction = new InboxTransaction(database, manager, attribute,
-                tables.inbox(name), outbox, turns);
+                tables.inbox(name), outbox, turns, !waitsForEver);
         TemplateSends sends = beans.getBean(TemplateSends.class);
         container.setMessageListener(new InboxListener(container, transaction, outbox, sends));
     }

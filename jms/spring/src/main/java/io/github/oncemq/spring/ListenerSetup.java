@@ -102,6 +102,9 @@ final class ListenerSetup implements JmsListenerConfigurer, Ordered, Application
         if (endpoint instanceof MethodJmsListenerEndpoint && container.getMessageListener() != null) {
             container.setupMessageListener(
                     FailureReporter.around(container.getMessageListener(), container.getConnectionFactory()));
+            if (container.getErrorHandler() == null) {
+                container.setErrorHandler(FailureReporter.logFor(container));
+            }
         }
         return created;
     }

@@ -39,8 +39,8 @@ public final class OncemqDatabaseAutoConfiguration {
     static final Set<String> OWN_USERS = Set.of(INBOXES, TEMPLATE_OUTBOX);
 
     @Bean
-    Tables oncemqTables(DataSource database, OncemqProperties properties, Environment environment) {
-        return new Tables(database, properties, environment);
+    Tables oncemqTables(DataSource database, OncemqProperties properties, WiringCheck check) {
+        return new Tables(database, properties, check);
     }
 
     @Bean

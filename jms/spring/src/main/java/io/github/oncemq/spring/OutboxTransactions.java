@@ -47,7 +47,7 @@ final class OutboxTransactions {
         Pending pending = find();
         if (hasEnded()) {
             throw new IllegalTransactionStateException("the outbox cannot take this message, because the transaction "
-                    + "has ended: send before the commit, as from @TransactionalEventListener(phase = BEFORE_COMMIT)");
+                    + "has ended. " + EventWiring.CURE);
         }
         if (pending == null) {
             throw new IllegalTransactionStateException("the outbox needs a transaction on the primary DataSource: "
@@ -70,6 +70,17 @@ final class OutboxTransactions {
         Pending pending = find();
         return pending != null ? pending.isCommitted : TransactionSynchronizationManager.isActualTransactionActive()
                 && TransactionSynchronizationManager.hasResource(database);
+    }
+
+    /** Throws IllegalTransactionStateException if a reply to that address can come only after the thread's commit. */
+    void requireNoRequestFor(String replyAddress) {
+        Pending pending = find();
+        if (pending != null && !pending.isCommitted && pending.hasRequestFor(replyAddress)) {
+            throw new IllegalTransactionStateException("a receive from " + replyAddress + " would wait for ever, "
+                    + "because its request stays in the outbox until this transaction commits: use sendAndReceive, "
+                    + "send the request under Propagation.NOT_SUPPORTED, or receive after the commit. To wait for "
+                    + "another message, give the receive a time limit");
+        }
     }
 
     /** Applies only to the thread's present transaction. A further one can commit once for each attempt of the work. */
@@ -164,6 +175,11 @@ final class OutboxTransactions {
             } else {
                 messages.add(message);
             }
+        }
+
+        private boolean hasRequestFor(String replyAddress) {
+            return messages.stream().map(OutboxMessage::getReplyTo)
+                    .anyMatch(to -> replyAddress.equals(to) || (PrefixResolver.QUEUE + replyAddress).equals(to));
         }
 
         private OutboxTransactions owner() {

@@ -11,9 +11,6 @@ import java.util.regex.Pattern;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import org.springframework.boot.context.properties.bind.Bindable;
-import org.springframework.boot.context.properties.bind.Binder;
-import org.springframework.core.env.Environment;
 import org.springframework.dao.DataAccessException;
 import org.springframework.jdbc.core.JdbcTemplate;
 
@@ -24,7 +21,8 @@ final class Tables {
     static final Set<String> MISSING = Set.of("42P01", "42S02");
 
     private static final Logger LOG = LoggerFactory.getLogger(Tables.class);
-    private static final String NO_PRIVILEGE = "42501";
+    private static final String IN_OWN_SCHEMA = "SELECT EXISTS (SELECT FROM pg_tables "
+            + "WHERE schemaname = ('oncemq_' || current_schema())::name AND tablename = ?)";
     /** The SQLSTATEs that last until someone acts: a missing right, a missing schema, and a setting of the server. */
     private static final Pattern REFUSAL = Pattern.compile("42...|3F000|55000");
     private static final Duration PAUSE_AFTER_REFUSAL = Duration.ofMinutes(1);
@@ -41,13 +39,11 @@ final class Tables {
     private String unsupported; // null unless a look has found such a database
     private long nextAttempt = System.nanoTime();
 
-    Tables(DataSource database, OncemqProperties properties, Environment environment) {
+    Tables(DataSource database, OncemqProperties properties, WiringCheck check) {
         this.database = database;
         this.properties = properties;
         isSettled = properties.jdbc().initializeSchema() == OncemqProperties.SchemaMode.NEVER;
-        Set<String> accepted = Binder.get(environment).bind("oncemq.accept", Bindable.setOf(String.class))
-                .orElse(Set.of());
-        acceptsCrashLoss = accepted.stream().anyMatch(name -> name.split(":")[0].equals(CRASH_LOSS));
+        acceptsCrashLoss = check.acceptsAny(CRASH_LOSS);
         outbox = outboxIn(properties.outbox().table());
     }
 
@@ -66,9 +62,12 @@ final class Tables {
 
     /** Returns the database's product name if it cannot have the tables. It joins the thread's transaction. */
     Optional<String> unsupportedDatabase() {
-        String product = new JdbcTemplate(database)
+        return Optional.of(product()).filter(name -> !name.matches("(?i)postgresql|mysql|mariadb"));
+    }
+
+    private String product() {
+        return new JdbcTemplate(database)
                 .execute((Connection connection) -> connection.getMetaData().getDatabaseProductName());
-        return Optional.of(product).filter(name -> !name.matches("(?i)postgresql|mysql|mariadb"));
     }
 
     /** Like {@link #unsupportedDatabase}, but empty if it cannot connect. It tries once, unless the URL tells. */
@@ -91,8 +90,8 @@ final class Tables {
         }
         try {
             if (unsupportedDatabase().isEmpty()) {
-                create(properties.outbox().table(), "oncemq_outbox", table -> outboxIn(table).createTable(database));
-                create(properties.inbox().table(), "oncemq_inbox", table -> inboxIn(table, "").createTable(database));
+                outboxIn(nameToCreate(properties.outbox().table(), "oncemq_outbox")).createTable(database);
+                inboxIn(nameToCreate(properties.inbox().table(), "oncemq_inbox"), "").createTable(database);
             }
             isSettled = true;
         } catch (SQLException | RuntimeException e) {
@@ -101,16 +100,16 @@ final class Tables {
         return isSettled;
     }
 
-    /** On PostgreSQL, a table without a name needs a schema of its own, which not every user may create. */
-    private static void create(String table, String defaultName, Creation creation) throws SQLException {
-        try {
-            creation.create(table);
-        } catch (SQLException e) {
-            if (table != null || !NO_PRIVILEGE.equals(e.getSQLState())) {
-                throw e;
-            }
-            creation.create(defaultName);
+    /**
+     * Names a default table, which makes it a plain one: a second schema would break the database's backups. It returns
+     * null if the table is in such a schema already. That restores a lost view; a plain table would hide the rows.
+     */
+    private String nameToCreate(String configured, String defaultName) {
+        if (configured != null || !product().equalsIgnoreCase("postgresql")) {
+            return configured;
         }
+        boolean isInOwnSchema = new JdbcTemplate(database).queryForObject(IN_OWN_SCHEMA, Boolean.class, defaultName);
+        return isInOwnSchema ? null : defaultName;
     }
 
     private void noteFailure(Exception e) {
@@ -125,9 +124,5 @@ final class Tables {
                     + "oncemq.jdbc.initialize-schema=never: {}", e.toString());
         }
         wasRefused = true;
-    }
-
-    private interface Creation {
-        void create(String table) throws SQLException;
     }
 }

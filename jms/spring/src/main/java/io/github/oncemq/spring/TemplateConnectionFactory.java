@@ -6,6 +6,7 @@ import jakarta.jms.Session;
 import java.time.Duration;
 import org.springframework.core.InfrastructureProxy;
 import org.springframework.jms.connection.CachingConnectionFactory;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /**
  * The application's ConnectionFactory: one shared connection, whose sessions are used again. Unlike its superclass, it
@@ -14,7 +15,7 @@ import org.springframework.jms.connection.CachingConnectionFactory;
 final class TemplateConnectionFactory extends CachingConnectionFactory implements InfrastructureProxy {
     /** How long a template waits for a failover. It then fails, and has sent nothing. */
     private static final Duration SESSION_PATIENCE = Duration.ofSeconds(30);
-    /** Boot's health check and container beans wait this long in start. A template has its session by then. */
+    /** Boot's health check and container beans wait this long in start. */
     private static final Duration START_PATIENCE = Duration.ofSeconds(2);
 
     private final ListenerConnectionFactory target;
@@ -46,7 +47,9 @@ final class TemplateConnectionFactory extends CachingConnectionFactory implement
             // The start must count even if the wait fails, because a container ignores that failure.
             Object result = call.proceed();
             if (call.name().equals("start")) {
-                shared.await(START_PATIENCE);
+                // A template has its session by now, except in a transaction, where that is put off.
+                boolean isInTransaction = TransactionSynchronizationManager.isSynchronizationActive();
+                shared.await(isInTransaction ? SESSION_PATIENCE : START_PATIENCE);
             }
             return result;
         });

@@ -39,6 +39,10 @@ final class TemplateOutbox {
         return outbox.transactions.isJoined();
     }
 
+    void requireNoRequestFor(Destination replies) throws JMSException {
+        outbox.transactions.requireNoRequestFor(OutboxMessages.addressOf(replies));
+    }
+
     /** Returns why a row would not arrive where that factory sends. The thread must be in the outbox's transaction. */
     Optional<Finding> obstacle(ConnectionFactory factory) {
         if (!obstacles.containsKey(factory)) {

@@ -2,6 +2,7 @@ package io.github.oncemq.spring;
 
 import jakarta.jms.Connection;
 import jakarta.jms.ConnectionFactory;
+import jakarta.jms.Destination;
 import jakarta.jms.JMSException;
 import jakarta.jms.Session;
 import java.util.Optional;
@@ -87,6 +88,14 @@ final class TemplateSends implements BeanPostProcessor {
             }
             outboxes.getObject().add(destination, message, options);
         });
+    }
+
+    /** Throws if the outbox holds a request of the thread's transaction whose reply goes to that destination. */
+    void requireNoRequestFor(Destination replies) throws JMSException {
+        TemplateOutbox outbox = outboxes.getIfAvailable();
+        if (outbox != null) {
+            outbox.requireNoRequestFor(replies);
+        }
     }
 
     private Optional<Finding> obstacle(ConnectionFactory factory) {

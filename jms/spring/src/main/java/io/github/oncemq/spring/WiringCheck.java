@@ -58,6 +58,11 @@ final class WiringCheck implements BeanPostProcessor, SmartLifecycle, Applicatio
         return accepted.contains(kindOrName);
     }
 
+    /** Reports whether a kind is accepted, as a whole or for any subject. */
+    boolean acceptsAny(String kind) {
+        return accepted.stream().anyMatch(name -> name.split(":")[0].equals(kind));
+    }
+
     @Override
     public Object postProcessBeforeInitialization(Object bean, String name) {
         if (bean instanceof AbstractMessageListenerContainer container) {

@@ -12,7 +12,7 @@ import org.springframework.util.ClassUtils;
 final class Applications {
     private static final String JMS = "Oncemq|Jms|JmsHealthContributor|Ssl|Lifecycle|PropertyPlaceholder";
     private static final String JDBC =
-            "OncemqDatabase|DataSource|DataSourceTransactionManager|JdbcTemplate|Transaction";
+            "OncemqDatabase|DataSource|DataSourceTransactionManager|JdbcTemplate|Transaction(ManagerCustomization)?";
 
     private Applications() {}
 

@@ -16,12 +16,14 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.URI;
 import java.net.URL;
+import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import org.apache.qpid.jms.JmsConnectionExtensions;
+import org.assertj.core.util.Throwables;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
@@ -353,6 +355,21 @@ class ConnectionTest {
     void wrongSettingStopsTheStart(String setting, String advice) {
         application.withPropertyValues(setting, "spring.ssl.bundle.pem.mq.protocol=TLS").run(context ->
                 assertThat(context).getFailure().hasStackTraceContaining(advice));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"amqp://shop:plum,pear@mq1", "amqp://shop:plum?pear@mq1", "amqp://shop:12?pear@mq1",
+        "amqp://mq1?jms.password=plum^pear", "amqp://mq1?jms.password=plum%pear"})
+    void wrongUrlShowsNoPartOfAPassword(String url) {
+        application.withPropertyValues("oncemq.url=" + url).run(context -> {
+            assertThat(context).getFailure().rootCause().message().containsAnyOf("oncemq.user", "percent-encoding");
+            assertThat(Throwables.getStackTrace(context.getStartupFailure())).doesNotContain("plum", "pear");
+        });
+    }
+
+    @Test
+    void optionMayHaveAnAtSign() {
+        assertThat(new FailoverUri("amqp://mq1?jms.username=a,b@shop").with(Map.of())).endsWith("=a,b@shop");
     }
 
     @Test

@@ -217,28 +217,27 @@ class DatabaseSetupTest {
         });
     }
 
-    @Test
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
     @EnabledIfEnvironmentVariable(named = "SPRING_DATASOURCE_URL", matches = "jdbc:postgresql.*")
-    void userWhoMayNotCreateSchemasGetsPlainTables() throws IOException {
-        String user = "user_" + queue.replace("-", "");
-        jdbc.execute("CREATE ROLE " + user + "; GRANT ALL ON SCHEMA public TO " + user);
-        var limited = application.withBean(Billing.class)
-                .withPropertyValues("spring.datasource.hikari.connection-init-sql=SET ROLE " + user);
+    void newTableIsPlainAndLostViewIsRestored(boolean byScript) throws IOException, SQLException {
+        String schemas = "SELECT schemaname FROM pg_tables WHERE tablename IN ('oncemq_inbox', 'oncemq_outbox') "
+                + "ORDER BY tablename";
         String script = new ClassPathResource("oncemq/db/postgresql/R__oncemq.sql").getContentAsString(UTF_8);
-        for (String mode : List.of("always", "never")) {
-            if (mode.equals("never")) {
-                dropTables();
-                jdbc.execute("SET ROLE " + user + ";" + script + script);
-            }
-            limited.withPropertyValues("oncemq.jdbc.initialize-schema=" + mode).run(context -> {
-                send(context, queue, queue + "." + mode);
-                assertThat(receive(context, queue + "." + mode)).isEqualTo("billed");
-                Nodes.await(() -> CLUSTER.depth(queue) == 0);
-            });
-            assertThat(jdbc.queryForList("SELECT schemaname FROM pg_tables WHERE tableowner = ?", String.class, user))
-                    .containsExactly("public", "public");
-        }
-        jdbc.execute("DROP OWNED BY " + user + "; DROP ROLE " + user);
+        Runnable create = byScript ? () -> jdbc.execute(script + script)
+                : () -> application.run(context -> assertThat(context).hasNotFailed());
+        create.run();
+        assertThat(jdbc.queryForList(schemas, String.class)).containsExactly("public", "public");
+        assertThat(jdbc.queryForObject("SELECT to_regnamespace('oncemq_public')::text", String.class)).isNull();
+
+        dropTables();
+        new io.github.oncemq.jms.Inbox("billing").createTable(database);
+        new io.github.oncemq.jms.Outbox().createTable(database);
+        jdbc.execute("INSERT INTO oncemq_inbox VALUES ('billing', 'known', 1); DROP VIEW oncemq_inbox, oncemq_outbox");
+        create.run();
+        assertThat(jdbc.queryForList(schemas, String.class)).containsExactly("oncemq_public", "oncemq_public");
+        assertThat(jdbc.queryForList("SELECT id FROM oncemq_inbox", String.class)).contains("known");
+        assertThat(jdbc.queryForList("TABLE oncemq_outbox")).isEmpty();
     }
 
     @Test

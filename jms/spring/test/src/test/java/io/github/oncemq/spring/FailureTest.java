@@ -22,12 +22,15 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.qpid.jms.message.JmsMessage;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.config.DefaultJmsListenerContainerFactory;
 import org.springframework.jms.config.JmsListenerEndpointRegistry;
@@ -102,8 +105,10 @@ class FailureTest {
     }
 
     @Test
-    void exceptionChoosesTheResultInATransaction() {
+    @ExtendWith(OutputCaptureExtension.class)
+    void exceptionChoosesTheResultInATransactionAndRetryAfterIsNoWarning(CapturedOutput log) {
         listen();
+        assertThat(log).contains("WARN", "ArithmeticException: too much").doesNotContain("RetryAfter");
     }
 
     @Test

@@ -27,6 +27,7 @@ import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
+import org.apache.qpid.jms.JmsQueue;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -289,6 +290,41 @@ class TemplateTest {
                 jms.convertAndSend(queue, "rolled back");
             });
             assertSendsOnlyWhatIsCommitted(context);
+        });
+    }
+
+    private void request(JmsTemplate jms) {
+        jms.convertAndSend(queue + ".quotes", "plums", message -> {
+            message.setJMSReplyTo(new JmsQueue(queue));
+            return message;
+        });
+    }
+
+    @Test
+    void endlessReceiveThrowsOnlyWhileItsRequestIsInTheOutbox() {
+        application.withBean(Quotes.class).run(context -> {
+            jms(context).setReceiveTimeout(JmsTemplate.RECEIVE_TIMEOUT_INDEFINITE_WAIT);
+            jms(context).convertAndSend(queue + ".other", "waiting");
+            Runnable receive = () -> assertThat(jms(context).receiveAndConvert(queue)).isEqualTo("7");
+            commit(context, jms -> {
+                request(jms);
+                assertThatThrownBy(receive::run).hasMessageContainingAll("outbox", "sendAndReceive");
+                assertThat(jms.receiveAndConvert(queue + ".other")).isEqualTo("waiting");
+                var limited = new JmsTemplate(jms.getConnectionFactory());
+                limited.setReceiveTimeout(1);
+                assertThat(limited.receive(queue)).isNull();
+                afterTheEnd(receive, () -> { });
+            });
+            rollBack(context, jms -> {
+                context.getBean(OutboxTemplate.class).send("quotes", "plums", row -> row.replyTo("queue://" + queue));
+                assertThatThrownBy(receive::run).hasMessageContaining("outbox");
+            });
+            TransactionTemplate outside = transactions(context);
+            outside.setPropagationBehavior(TransactionDefinition.PROPAGATION_NOT_SUPPORTED);
+            commit(context, jms -> {
+                outside.executeWithoutResult(status -> request(jms));
+                receive.run();
+            });
         });
     }
 

@@ -32,6 +32,7 @@ import org.springframework.context.ApplicationContext;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
+import org.springframework.context.event.EventListener;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jdbc.datasource.lookup.IsolationLevelDataSourceRouter;
@@ -408,19 +409,29 @@ class WiringTest {
     }
 
     @Test
-    @ExtendWith(OutputCaptureExtension.class)
-    void listenerThatWritesNeedsAnInboxAndAMissingTimeLimitOnlyWarns(CapturedOutput log) {
+    void listenerThatWritesNeedsAnInbox() {
         var application = withRows().withBean("billing", Billing.class).withBean(ByHand.class);
         application.run(context -> assertThat(context).getFailure().rootCause()
                 .hasMessageContainingAll("inbox:billing.byClass", "inbox:billing.byJakarta")
                 .hasMessageNotContaining("right"));
         application.withPropertyValues("oncemq.accept=inbox").run(context -> assertThat(context).hasNotFailed());
-        assertThat(log).contains("has no socketTimeout");
         assertFinds(withRows().withBean("plain", Plain.class).withUserConfiguration(DatabaseContainers.class),
                 "inbox:plain.on");
     }
 
-    /** Only one of its listeners has no transaction for the outbox. */
+    @ParameterizedTest
+    @CsvSource({"postgresql, '', false", "mariadb, '', true", "mariadb, ?socketTimeout=30000, false"})
+    @ExtendWith(OutputCaptureExtension.class)
+    void missingTimeLimitWarnsOnlyOnMySql(String driver, String option, boolean warns, CapturedOutput log) {
+        Applications.withDatabase("amqp://127.0.0.1:1").withBean(Billing.class)
+                .withPropertyValues("spring.jms.listener.auto-startup=false", "oncemq.accept=inbox")
+                .withBean(DataSource.class, () -> new DriverManagerDataSource(
+                        DATABASE.replace("postgresql", driver) + option))
+                .run(context -> assertThat(context).hasNotFailed());
+        assertThat(log.getAll().contains("has no socketTimeout")).isEqualTo(warns);
+    }
+
+    /** Two of its listeners can lose a message. */
     static class Announcer {
         @Autowired
         OutboxTemplate outbox;
@@ -429,24 +440,43 @@ class WiringTest {
         public void late(String event) {}
 
         @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
-        public void rightInTime(String event) {}
+        public void skipped(String event) {}
+
+        @EventListener
+        public void rightAtOnce(String event) {}
 
         @TransactionalEventListener
         @Transactional(propagation = Propagation.REQUIRES_NEW)
         public void rightInItsOwn(String event) {}
     }
 
-    /** It has no outbox. */
+    /** Its template can send after the commit. */
+    record Notifier(JmsTemplate jms) {
+        @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT, fallbackExecution = true)
+        public void skipped(String event) {}
+
+        @TransactionalEventListener
+        public void rightAfterwards(String event) {}
+    }
+
+    /** It cannot send. */
     static class Cache {
         @TransactionalEventListener
         public void rightToEvict(String event) {}
+
+        @TransactionalEventListener(phase = TransactionPhase.BEFORE_COMMIT)
+        public void rightToValidate(String event) {}
     }
 
     @Test
-    void eventListenerWithTheOutboxNeedsATransaction() {
-        withRows().withBean("announcer", Announcer.class).withBean(Cache.class)
-                .run(context -> assertThat(context).getFailure().rootCause()
-                        .hasMessageContainingAll("after-commit:announcer.late", "BEFORE_COMMIT")
-                        .hasMessageNotContaining("right"));
+    void eventListenerThatCanSendMustNotWaitForTheCommit() {
+        var application = withRows().withBean("announcer", Announcer.class).withBean("notifier", Notifier.class)
+                .withBean(Cache.class);
+        application.run(context -> assertThat(context).getFailure().rootCause()
+                .hasMessageContainingAll("after-commit:announcer.late", "before-commit:announcer.skipped",
+                        "before-commit:notifier.skipped", "plain @EventListener", "BEFORE_COMMIT")
+                .hasMessageNotContaining(".right"));
+        application.withPropertyValues("oncemq.accept=after-commit,before-commit")
+                .run(context -> assertThat(context).hasNotFailed());
     }
 }
