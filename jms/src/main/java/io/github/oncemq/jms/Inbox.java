@@ -24,11 +24,12 @@ import javax.sql.DataSource;
 public final class Inbox {
     private static final String CREATE = "CREATE TABLE IF NOT EXISTS {table} (consumer {key} NOT NULL, "
             + "id {key} NOT NULL, handled_at BIGINT NOT NULL, PRIMARY KEY (consumer, id)";
+    private static final String INDEX = "CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)";
     private static final Map<Dialect, List<String>> DDL = Map.of(
-            Dialect.POSTGRESQL,
-            List.of(CREATE + ")", "CREATE INDEX IF NOT EXISTS {index}_age ON {table} (consumer, handled_at)"),
-            Dialect.MYSQL,
-            List.of(CREATE + ", INDEX {index}_age (consumer, handled_at)) ENGINE=InnoDB"));
+            Dialect.POSTGRESQL, List.of(CREATE + ")", INDEX),
+            Dialect.MYSQL, List.of(CREATE + ", INDEX {index}_age (consumer, handled_at)) ENGINE=InnoDB"));
+    /** MySQL's form has the same result, but our other libraries print this one. */
+    private static final List<String> MARIADB_DDL = List.of(CREATE + ") ENGINE=InnoDB", INDEX);
 
     private static final String OLD = " FROM {table} WHERE consumer = ? AND handled_at < ? "
             + "ORDER BY handled_at LIMIT 1000";
@@ -36,8 +37,8 @@ public final class Inbox {
             Dialect.POSTGRESQL, "DELETE FROM {table} WHERE (consumer, id) IN (SELECT consumer, id" + OLD + ")",
             Dialect.MYSQL, "DELETE" + OLD);
 
+    final String tableName;
     private final String consumer;
-    private final String tableName;
     private final boolean isNamed;
     private final Durability durability = new Durability();
 
@@ -82,7 +83,8 @@ public final class Inbox {
     /** Returns the statements that create the table on "postgresql", "mysql" or "mariadb", without semicolons. */
     public List<String> ddl(String database) {
         Dialect dialect = Dialect.of(database);
-        return dialect.expand(Table.sheltered(dialect, isNamed, DDL.get(dialect)), tableName);
+        List<String> templates = database.equalsIgnoreCase("mariadb") ? MARIADB_DDL : DDL.get(dialect);
+        return dialect.expand(Table.sheltered(dialect, isNamed, templates), tableName);
     }
 
     /**

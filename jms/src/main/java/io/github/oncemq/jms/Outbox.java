@@ -6,7 +6,12 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import javax.sql.DataSource;
+import org.apache.qpid.jms.exceptions.JmsExceptionSupport;
 
 /**
  * Stores messages in the same database transaction as the change that they describe, until a relay sends them. It works
@@ -37,6 +42,7 @@ public final class Outbox {
             "SELECT MIN(seq) FROM {table} {by group} WHERE blocked_group = ? AND seq <= ?";
 
     private static final long MAX_PAUSE_MILLIS = 100;
+    private static final long ANSWER_SECONDS = 5;
 
     private final String tableName;
     private final boolean isNamed;
@@ -61,6 +67,15 @@ public final class Outbox {
     /** Like {@link Inbox#acceptCrashLoss}. A crash can then undo a transaction whose messages were sent. */
     public Outbox acceptCrashLoss() {
         durability.acceptLoss();
+        return this;
+    }
+
+    /**
+     * Lets that inbox's table note {@linkplain #checkCluster which cluster this outbox serves}, if no inbox has the
+     * outbox's name with "inbox" for its final "outbox". Call it before any other use. It returns this outbox.
+     */
+    public Outbox claimIn(Inbox inbox) {
+        claim.fallBackOn(inbox.tableName);
         return this;
     }
 
@@ -92,23 +107,30 @@ public final class Outbox {
     }
 
     /**
-     * Makes a relay's first check alone. A table serves the cluster of its first relay. A relay of another sends
-     * nothing, logs the cure, and makes {@link #add} throw. That needs the inbox's table beside this one.
+     * Makes a relay's first check alone. A table serves the cluster of its first relay, unless that is a development
+     * node. A relay of another cluster sends nothing, logs the cure, and makes {@link #add} throw. In a copy of the
+     * database, it takes an empty table over after 3 s. All that needs the inbox's table beside this one.
      *
      * @throws SQLException with the SQLSTATE 55000 if the table serves another cluster
+     * @throws JMSException if the database and the broker have not both answered within 5 s
      */
     public void checkCluster(DataSource database, OncemqConnectionFactory broker)
             throws SQLException, JMSException, InterruptedException {
-        long claimant = claim.claimant(database);
-        if (claimant == 0) {
-            return;
-        }
-        RelayConnection connection = new RelayConnection(broker);
+        RelayDatabase limited = new RelayDatabase(database);
+        var question = new FutureTask<>(() -> claim.exists(limited) ? RelayConnection.clusterOf(broker) : 0L);
+        Thread thread = new Thread(question, "oncemq-outbox-check");
+        thread.setDaemon(true); // a driver may ignore an interrupt while it connects
+        thread.start();
         try {
-            connection.connect();
-            claim.compare(claimant, connection.cluster());
+            claim.take(limited, question.get(ANSWER_SECONDS, TimeUnit.SECONDS));
+            claim.check();
+        } catch (ExecutionException | TimeoutException e) {
+            if (e.getCause() instanceof SQLException) {
+                throw (SQLException) e.getCause();
+            }
+            throw JmsExceptionSupport.create("the outbox's cluster is not checked: " + e, e);
         } finally {
-            connection.close();
+            question.cancel(true);
         }
     }
 
@@ -152,7 +174,7 @@ public final class Outbox {
      * Starts a thread that sends the table's messages until you close the relay. It returns at once, even if the
      * database or the broker is down. Several relays may run, in any language, and take turns.
      *
-     * @param database a pool, from which the relay borrows one connection at a time
+     * @param database a pool, from which the relay borrows a connection for each batch, and one for a query each second
      * @param broker the factory for the relay's own connection, which does not use the factory's client ID
      */
     public OutboxRelay startRelay(DataSource database, OncemqConnectionFactory broker) {

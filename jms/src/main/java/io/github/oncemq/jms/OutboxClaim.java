@@ -1,75 +1,116 @@
 package io.github.oncemq.jms;
 
 import java.sql.SQLException;
-import javax.sql.DataSource;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 
 /**
- * A relay sends every row of its table, so an outbox can serve only one cluster. The first relay claims it with a row
- * in the inbox's table beside it, which needs no further table or grant. A cluster's number is 0 if it is unknown, and
- * negative for a development cluster. Safe for use by several threads.
+ * A relay sends every row of its table, so an outbox can serve only one cluster. The first relay claims it, and another
+ * cluster may take only the empty outbox of what looks like a copy of the database. A cluster's number is 0 if it is
+ * unknown. It is negative for a development cluster, whose claims are void. Safe for use by several threads.
  */
 final class OutboxClaim {
-    private static final int SILENCE_MILLIS = 15_000;
+    /** The pause between a relay's checks. Behind a pooler, no error tells it that the database has restarted. */
+    static final long CHECK_MILLIS = 1000;
+    /** In this time, a live relay of the claimant shows that the database is no copy. */
+    static final long OWNER_WAIT_MILLIS = 3000;
 
     private final String outbox;
-    private final String inbox;
-    private final String id;
-    private final String from;
-    private volatile boolean isRefused;
+    private final List<ClaimRows> candidates = new CopyOnWriteArrayList<>();
+    private volatile ClaimRows rows; // the first candidate that could be read, or null
+    private volatile long original; // a claimant that was seen in its own place, so that a later move is no copy
+    private volatile String refusal; // null unless the last check has refused
 
     OutboxClaim(String outbox) {
         this.outbox = outbox;
-        inbox = outbox.replaceFirst("outbox$", "inbox");
-        id = outbox.substring(outbox.indexOf('.') + 1);
-        from = " FROM " + inbox + " WHERE consumer = '#outbox' AND id = '" + id + "'";
-    }
-
-    /** Returns the cluster that the outbox serves. */
-    long claimant(DataSource database) throws SQLException {
-        return run(database, table -> table.number("SELECT MAX(handled_at)" + from));
-    }
-
-    /** Makes the outbox serve a relay's cluster, or throws. It returns the claim's cluster. */
-    long take(DataSource database, long cluster) throws SQLException {
-        long claimant = claimant(database);
-        if (claimant == 0 && cluster != 0) {
-            run(database, table -> table.execute("INSERT {ignore} INTO " + inbox
-                    + " (consumer, id, handled_at) VALUES ('#outbox', '" + id + "', ?) {if new}", cluster));
-            claimant = claimant(database);
+        if (outbox.endsWith("outbox")) {
+            String id = outbox.substring(outbox.indexOf('.') + 1);
+            candidates.add(new ClaimRows(outbox, outbox.replaceFirst("outbox$", "inbox"), id));
         }
-        compare(claimant, cluster);
-        return claimant;
     }
 
-    /** Lets any cluster claim the outbox. */
-    void release(DataSource database) throws SQLException {
-        run(database, table -> table.execute("DELETE" + from));
+    /** Names a table for the claim, in case the outbox has no inbox beside it. */
+    void fallBackOn(String inbox) {
+        if (!inbox.equals(outbox.replaceFirst("outbox$", "inbox"))) {
+            candidates.add(new ClaimRows(outbox, inbox, "table:" + outbox));
+        }
     }
 
-    /** Notes whether the outbox serves another cluster, and then checks. */
-    void compare(long claimant, long cluster) throws SQLException {
-        isRefused = claimant != 0 && cluster != 0 && claimant != cluster;
-        check();
+    boolean exists(RelayDatabase database) throws SQLException {
+        ClaimRows.Reading found = read(database);
+        return found != null && found.claimant > 0;
+    }
+
+    /** Returns null if no table can have the claim. */
+    private ClaimRows.Reading read(RelayDatabase database) throws SQLException {
+        for (ClaimRows candidate : rows == null ? candidates : List.of(rows)) {
+            ClaimRows.Reading found = candidate.read(database);
+            if (found != null) {
+                rows = candidate;
+                return found;
+            }
+        }
+        return null;
+    }
+
+    /**
+     * Makes the outbox serve a cluster if it can, and leaves the verdict for {@link #check}. It returns false if a
+     * table has ruled a statement out, which a repeat would only add to the server's log.
+     */
+    boolean take(RelayDatabase database, long cluster) throws SQLException, InterruptedException {
+        ClaimRows.Reading found = cluster == 0 ? null : read(database);
+        boolean mayWrite = true;
+        if (isOfAnother(found, cluster) && looksCopied(found)) {
+            Boolean isEmpty = rows.isOutboxEmpty(database);
+            if (Boolean.FALSE.equals(isEmpty)) {
+                refusal = "the outbox " + outbox + " has unsent messages of another cluster. This database may be a "
+                        + "copy, but it may also be the original after a restart or a failover: then change nothing, "
+                        + "and give this program its own outbox.\nTo drop the messages of a copy, run: DELETE FROM "
+                        + outbox + "\nTo send them to this program's cluster, run: " + rows.deletion();
+                return true;
+            }
+            mayWrite = isEmpty != null && freeUnlessRenewed(database, found);
+            found = read(database);
+        }
+        if (cluster > 0 && found != null && found.claimant <= 0) {
+            mayWrite = (found.claimant == 0 || rows.free(database, found.claimant)) && rows.claim(database, cluster);
+            found = read(database);
+        }
+        refusal = !isOfAnother(found, cluster) ? null : "the outbox " + outbox + " serves another cluster: give this "
+                + "program a table of its own, in Spring Boot with oncemq.outbox.table. If that cluster is gone for "
+                + "good, run: " + rows.deletion();
+        if (cluster > 0 && found != null && found.claimant == cluster && found.place != found.here) {
+            mayWrite = rows.notePlace(database, found);
+        }
+        return found != null && mayWrite;
+    }
+
+    private static boolean isOfAnother(ClaimRows.Reading found, long cluster) {
+        return found != null && found.claimant > 0 && found.claimant != cluster;
+    }
+
+    /** A relay of v0.11.0 notes no place. */
+    private boolean looksCopied(ClaimRows.Reading found) {
+        if (found.place == 0 || found.place == found.here) {
+            original = found.claimant;
+        }
+        return original != found.claimant;
+    }
+
+    /** It does not look at the outbox again, to which this program may have added rows meanwhile. */
+    private boolean freeUnlessRenewed(RelayDatabase database, ClaimRows.Reading before)
+            throws SQLException, InterruptedException {
+        Thread.sleep(OWNER_WAIT_MILLIS);
+        ClaimRows.Reading now = read(database);
+        boolean isUnchanged = now != null && now.claimant == before.claimant && now.place == before.place;
+        return !isUnchanged || rows.free(database, before.claimant);
     }
 
     /** Throws if the outbox is known to serve another cluster. With that state, no message counts a failure. */
     void check() throws SQLException {
-        if (isRefused) {
-            throw new SQLException("the outbox " + outbox + " serves another cluster: give this program a table of "
-                    + "its own, in Spring Boot with oncemq.outbox.table. If that cluster is gone for good, run: DELETE"
-                    + from, "55000");
-        }
-    }
-
-    /** Returns 0 if the inbox's table is missing, is forbidden, or has other columns. */
-    private long run(DataSource database, Table.Use<Table, Number> work) throws SQLException {
-        try {
-            return inbox.equals(outbox) ? 0 : Table.inTransaction(database, inbox, SILENCE_MILLIS, work).longValue();
-        } catch (SQLException e) {
-            if (String.valueOf(e.getSQLState()).matches("(22|23|42)...")) {
-                return 0;
-            }
-            throw e;
+        String reason = refusal;
+        if (reason != null) {
+            throw new SQLException(reason, "55000");
         }
     }
 }

@@ -30,16 +30,12 @@ public final class OutboxRelay implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(OutboxRelay.class);
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
     private static final long ROUND_NANOS = TimeUnit.SECONDS.toNanos(1);
-    /** The relay then takes a silent connection for lost. */
-    private static final int SILENCE_MILLIS = 15_000;
-    private static final long PROMPT_NANOS = TimeUnit.MILLISECONDS.toNanos(SILENCE_MILLIS / 2);
-    private static final long BUSY_AFTER_NANOS = TimeUnit.MINUTES.toNanos(1);
     private static final long CLOSE_MILLIS = 10_000;
     /** After a retry in vain, the relay keeps to other rows for this many times as long as that took. */
     private static final int REST = 4;
     private static final int POOL_PROBES = 3;
 
-    private final DataSource database;
+    private final RelayDatabase database;
     private final String tableName;
     private final OutboxClaim claim;
     private final RelayConnection broker;
@@ -47,13 +43,14 @@ public final class OutboxRelay implements AutoCloseable {
     private final RelayReporter reporter;
     private final Thread thread = new Thread(this::run, "oncemq-outbox-relay");
     private final ScheduledThreadPoolExecutor timer =
-            new ScheduledThreadPoolExecutor(1 + POOL_PROBES, OutboxRelay::newDaemon);
+            new ScheduledThreadPoolExecutor(2 + POOL_PROBES, OutboxRelay::newDaemon);
     private final Semaphore probes = new Semaphore(POOL_PROBES);
     private final Wakeups wakeups = new Wakeups();
     private volatile boolean closed;
-    private Long claimant; // the table's cluster, once the relay may use that
+    private volatile long cluster; // that of the last connection, or 0
+    private volatile boolean renewsClaim;
+    private boolean hasCheckedClaim; // since the last error
     private RelayFloor floor = new RelayFloor();
-    private long failedNanos; // how long the failed transactions have taken since the last prompt one
 
     // The relay marks a row that cannot go. It retries such rows in rounds, with one batch for each address.
     // Invariant: the earlier rows of a marked row's group are marked too.
@@ -63,7 +60,7 @@ public final class OutboxRelay implements AutoCloseable {
     private final Map<String, Long> resume = new HashMap<>(); // by address, the seq after which to try later rows
 
     OutboxRelay(DataSource database, String tableName, OncemqConnectionFactory factory, OutboxClaim claim) {
-        this.database = database;
+        this.database = new RelayDatabase(database);
         this.tableName = tableName;
         this.claim = claim;
         broker = new RelayConnection(factory);
@@ -118,6 +115,9 @@ public final class OutboxRelay implements AutoCloseable {
     }
 
     private void run() {
+        long pause = OutboxClaim.CHECK_MILLIS;
+        RelayDatabase ofTimer = new RelayDatabase(database.pool);
+        timer.scheduleWithFixedDelay(() -> renewClaim(ofTimer), pause, pause, TimeUnit.MILLISECONDS);
         try {
             while (!closed) {
                 passAndPause();
@@ -127,30 +127,37 @@ public final class OutboxRelay implements AutoCloseable {
         } finally {
             timer.shutdownNow();
             broker.close();
-            releaseClaim();
         }
     }
 
-    /** Gives up the claim of a development cluster, because the next run or test may well have a new one. */
-    private void releaseClaim() {
-        Thread.interrupted(); // or a pool would lend no connection
+    /** It runs beside the relay's thread, which may be waiting for the broker, and uses the last known cluster. */
+    private void renewClaim(RelayDatabase ofTimer) {
         try {
-            if (claimant != null && claimant < 0) {
-                claim.release(database);
+            if (renewsClaim) {
+                renewsClaim = claim.take(ofTimer, cluster);
             }
-        } catch (SQLException e) {
-            LOG.debug("The claim on {} stays", tableName, e); // the next relay's error says what to do
+        } catch (SQLException | RuntimeException | OutOfMemoryError e) {
+            LOG.debug("The claim on {} is not checked", tableName, e); // the relay reports the database's trouble
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
         }
+    }
+
+    private void requireClaim() throws SQLException, InterruptedException {
+        if (!hasCheckedClaim || cluster != broker.cluster()) {
+            cluster = broker.cluster();
+            renewsClaim = claim.take(database, cluster);
+            hasCheckedClaim = true;
+        }
+        claim.check();
     }
 
     private void passAndPause() throws InterruptedException {
         try {
             broker.connect(); // first, so that a relay without a broker does not hold the lock that the others need
-            if (claimant == null) {
-                claimant = claim.take(database, broker.cluster());
-            }
+            requireClaim();
             if (reporter.takesTurn(!resume.isEmpty())) {
-                broker.reportBlocked(inTransaction(reporter::read));
+                broker.reportBlocked(database.inTransaction(tableName, reporter::read));
             }
             long commits = wakeups.requested();
             if (!pass()) {
@@ -163,6 +170,7 @@ public final class OutboxRelay implements AutoCloseable {
             }
             LOG.warn("The relay of {} will try again after {}", tableName, e.toString());
             floor = new RelayFloor(); // the database may be another one now
+            hasCheckedClaim = false;
             broker.endSessions();
             if (e instanceof SQLException) {
                 probePool();
@@ -176,7 +184,7 @@ public final class OutboxRelay implements AutoCloseable {
         for (int idle = probes.drainPermits(); idle > 0; idle--) {
             timer.execute(() -> {
                 try {
-                    database.getConnection().close();
+                    database.pool.getConnection().close();
                 } catch (SQLException | RuntimeException e) {
                     LOG.debug("The relay of {} has got no connection", tableName, e);
                 } finally {
@@ -200,7 +208,7 @@ public final class OutboxRelay implements AutoCloseable {
     }
 
     private void continueRound() throws SQLException {
-        String next = inTransaction(table -> OutboxBatches.nextBlocked(table, turn));
+        String next = database.inTransaction(tableName, table -> OutboxBatches.nextBlocked(table, turn));
         if (next.isEmpty() && turn.isEmpty() || resume.size() >= Courier.MAX_REMEMBERED) {
             resume.clear();
             courier.closures.clear();
@@ -269,7 +277,7 @@ public final class OutboxRelay implements AutoCloseable {
      */
     private List<OutboxRow> move(String address, long after, Set<Long> confirmed) throws SQLException {
         Set<Long> confirming = new HashSet<>();
-        List<OutboxRow> moved = inTransaction(table -> {
+        List<OutboxRow> moved = database.inTransaction(tableName, table -> {
             long lockedAt = System.nanoTime();
             OutboxLocks.lockRelay(table);
             long start = address.isEmpty() ? floor.seq(table) : after;
@@ -288,21 +296,5 @@ public final class OutboxRelay implements AutoCloseable {
             return batch;
         });
         return confirming.isEmpty() ? moved : move(address, after, confirming);
-    }
-
-    /** Takes a slow connection for silent, until a minute of that makes a busy pooler more likely. */
-    private <R> R inTransaction(Table.Use<Table, R> work) throws SQLException {
-        long began = System.nanoTime();
-        int limit = failedNanos < BUSY_AFTER_NANOS ? SILENCE_MILLIS : Table.SLOW_WORK_MILLIS;
-        try {
-            return Table.inTransaction(database, tableName, limit, work);
-        } catch (SQLException e) {
-            failedNanos += System.nanoTime() - began;
-            throw e;
-        } finally {
-            if (System.nanoTime() - began < PROMPT_NANOS) {
-                failedNanos = 0;
-            }
-        }
     }
 }

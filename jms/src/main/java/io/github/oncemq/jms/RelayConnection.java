@@ -23,6 +23,17 @@ final class RelayConnection {
         this.factory = factory;
     }
 
+    /** Connects only to learn the {@link #cluster}. */
+    static long clusterOf(OncemqConnectionFactory factory) throws JMSException, InterruptedException {
+        RelayConnection connection = new RelayConnection(factory);
+        try {
+            connection.connect();
+            return connection.cluster();
+        } finally {
+            connection.close();
+        }
+    }
+
     /** Waits until a node is connected. Call it before each batch. */
     void connect() throws JMSException, InterruptedException {
         if (provider == null) {

@@ -12,10 +12,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import javax.sql.DataSource;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -99,24 +96,15 @@ final class RelayRunner extends PeriodicTask implements AutoCloseable {
 
     /** Throws if the table serves another cluster. Unless the broker answers at once, the relay checks later. */
     private void checkCluster(OncemqConnectionFactory ours) {
-        FutureTask<Void> check = new FutureTask<>(() -> {
-            outbox.checkCluster(database, ours);
-            return null;
-        });
-        Thread thread = new Thread(check, "oncemq-outbox-check");
-        thread.setDaemon(true);
-        thread.start();
         try {
-            check.get(FIRST_LOOK_SECONDS, TimeUnit.SECONDS);
-        } catch (ExecutionException | TimeoutException e) {
-            if (e.getCause() instanceof SQLException refusal && "55000".equals(refusal.getSQLState())) {
+            outbox.checkCluster(database, ours);
+        } catch (SQLException | JMSException | RuntimeException e) {
+            if (e instanceof SQLException refusal && "55000".equals(refusal.getSQLState())) {
                 throw new IllegalStateException(refusal.getMessage(), refusal);
             }
             LOG.debug("The outbox's cluster is not checked at the start", e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-        } finally {
-            check.cancel(true);
         }
     }
 

@@ -44,7 +44,7 @@ final class Tables {
         this.properties = properties;
         isSettled = properties.jdbc().initializeSchema() == OncemqProperties.SchemaMode.NEVER;
         acceptsCrashLoss = check.acceptsAny(CRASH_LOSS);
-        outbox = outboxIn(properties.outbox().table());
+        outbox = outboxIn(properties.outbox().table()).claimIn(inbox(""));
     }
 
     Inbox inbox(String name) {

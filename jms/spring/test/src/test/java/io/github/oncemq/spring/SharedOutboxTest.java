@@ -24,6 +24,8 @@ import javax.sql.DataSource;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -40,8 +42,6 @@ import org.springframework.transaction.support.TransactionTemplate;
 class SharedOutboxTest {
     @RegisterExtension
     static final OncemqCluster CLUSTER = new OncemqCluster(1);
-    @RegisterExtension
-    static final OncemqCluster OTHER = new OncemqCluster(1);
 
     private static final String TABLE = "shared_outbox";
 
@@ -57,6 +57,7 @@ class SharedOutboxTest {
         outbox.createTable(database);
         new Inbox("", "shared_inbox").createTable(database);
         jdbc.update("DELETE FROM " + TABLE);
+        jdbc.update("DELETE FROM shared_inbox");
     }
 
     private static void send(JmsTemplate jms, String queue, Object body) {
@@ -91,19 +92,40 @@ class SharedOutboxTest {
     }
 
     @Test
-    void applicationOfAnotherClusterIsRefused() {
-        var other = application.withPropertyValues("oncemq.url=" + OTHER.uri());
+    void developmentNodesMakeNoClaim() {
         application.run(first -> {
             commit(first, 1);
             assertReceives(first, 1);
-            for (String relays : List.of("true", "false")) {
-                other.withPropertyValues("oncemq.outbox.relay-enabled=" + relays).run(second ->
-                        assertThat(second).getFailure().hasStackTraceContaining("with oncemq.outbox.table"));
-            }
+            Nodes.await(() -> outbox.status(database).getRows() == 0);
+            assertThat(jdbc.queryForList("SELECT id FROM shared_inbox")).isEmpty();
         });
-        other.run(second -> { // the claim of a development cluster has ended with its relay
+        jdbc.update("INSERT INTO shared_inbox VALUES ('#outbox', ?, -7)", TABLE); // as an earlier release did
+        application.run(second -> {
             commit(second, 2);
             assertReceives(second, 2);
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"shared_outbox, shared_outbox, true", "shared_outbox, shared_outbox, false",
+        "events, table:events, true", "lone_outbox, table:lone_outbox, true"})
+    void applicationOfAnotherClusterIsRefused(String table, String id, boolean relays) {
+        jdbc.update("INSERT INTO shared_inbox VALUES ('#outbox', ?, 7)", id);
+        application.withPropertyValues("oncemq.outbox.relay-enabled=" + relays, "oncemq.outbox.table=" + table,
+                "oncemq.inbox.table=shared_inbox").run(context ->
+                        assertThat(context).getFailure().hasStackTraceContaining("with oncemq.outbox.table"));
+    }
+
+    @Test
+    void applicationStartsOnACopyOnceItsOutboxIsEmpty() throws SQLException {
+        leave("of the original");
+        jdbc.update("INSERT INTO shared_inbox VALUES ('#outbox', ?, 7), ('#outbox', ?, 1)", TABLE, TABLE + "@7");
+        application.run(context -> assertThat(context).getFailure()
+                .hasStackTraceContaining("may also be the original").hasStackTraceContaining("DELETE FROM " + TABLE));
+        jdbc.update("DELETE FROM " + TABLE);
+        application.run(context -> {
+            commit(context, 1);
+            assertReceives(context, 1);
         });
     }
 

@@ -124,6 +124,83 @@ class DatabaseTest {
         }
     }
 
+    @Test
+    void tablesAndClaimAreThoseOfAllLanguages() throws IOException {
+        int compared = 0;
+        for (JsonObject example : examples("sql-ddl.json")) {
+            String database = text(example, "database");
+            String table = text(example, "table").isEmpty() ? null : text(example, "table");
+            if (text(example, "of").matches("inbox|outbox") && !database.equals("sqlite")) {
+                List<String> ours = text(example, "of").equals("inbox")
+                        ? new Inbox(name, table).ddl(database) : new Outbox(table).ddl(database);
+                assertEquals(spaced(List.of(new Gson().fromJson(example.get("statements"), String[].class))),
+                        spaced(ours));
+                compared++;
+            }
+        }
+        assertTrue(compared >= 6);
+        String file = Files.readString(Path.of(System.getProperty("testdata"), "sql-limits.json"));
+        JsonObject limits = new Gson().fromJson(file, JsonObject.class);
+        assertEquals(text(limits.getAsJsonObject("place"), "postgresql"), ClaimRows.PLACE.get(Dialect.POSTGRESQL));
+        assertEquals(text(limits.getAsJsonObject("place"), "mysql"), ClaimRows.PLACE.get(Dialect.MYSQL));
+        JsonObject times = limits.getAsJsonObject("times_ms");
+        assertEquals(times.get("claim_check").getAsLong(), OutboxClaim.CHECK_MILLIS);
+        assertEquals(times.get("claim_owner_wait").getAsLong(), OutboxClaim.OWNER_WAIT_MILLIS);
+    }
+
+    private static List<String> spaced(List<String> statements) {
+        return statements.stream().map(each -> each.replaceAll("\\s+", " ")).collect(Collectors.toList());
+    }
+
+    /** Returns why a new program of that cluster is refused, or "". */
+    private String refusalOf(long cluster) throws Exception {
+        return refusalOf(new OutboxClaim(name + "_outbox"), cluster);
+    }
+
+    private String refusalOf(OutboxClaim claim, long cluster) throws Exception {
+        claim.take(new RelayDatabase(pool), cluster);
+        try {
+            claim.check();
+            return "";
+        } catch (SQLException e) {
+            return e.getMessage();
+        }
+    }
+
+    private void commit(String statement) throws SQLException {
+        new Table(db, name + "_inbox").execute(statement);
+        db.commit();
+    }
+
+    @Test
+    void onlyACopyOfTheDatabaseFreesAnOutbox() throws Exception {
+        Outbox own = new Outbox(name + "_outbox");
+        own.createTable(pool);
+        new Inbox(name, name + "_inbox").createTable(pool);
+        String move = "UPDATE {table} SET handled_at = 1 WHERE id LIKE '%@%'"; // as in a copy, or after a restart
+        assertEquals(List.of("", "", "", ""), List.of(refusalOf(-1), refusalOf(-2), refusalOf(7), refusalOf(7)));
+        OutboxClaim refused = new OutboxClaim(name + "_outbox");
+        assertTrue(refusalOf(refused, 8).contains("serves another cluster"));
+        assertTrue(refusalOf(-1).contains("serves another cluster"));
+
+        commit(move);
+        assertTrue(refusalOf(refused, 8).contains("serves another cluster"));
+        assertEquals("", refusalOf(7));
+        assertTrue(refusalOf(8).contains("serves another cluster"));
+
+        commit(move);
+        own.add(db, OutboxMessage.to(name));
+        db.commit();
+        commit(refusalOf(8).split("cluster, run: ")[1]);
+        assertEquals("", refusalOf(8));
+        assertEquals(1, own.status(pool).getRows());
+
+        commit(move);
+        commit(refusalOf(9).split("copy, run: |\n")[2]);
+        assertEquals("", refusalOf(9));
+        assertTrue(refusalOf(8).contains("serves another cluster"));
+    }
+
     /** The inbox sees a message only after Qpid has decoded it, which keeps just the last section of a body. */
     @Test
     void bodiesHaveTheHashesOfAllLanguages() throws IOException {
@@ -268,6 +345,13 @@ class DatabaseTest {
                         last.getObjectProperty("n"), last.getStringProperty("_AMQ_DUPL_ID"),
                         last.getStringProperty("JMSXGroupID"), last.getJMSCorrelationID(), last.getJMSReplyTo()));
         assertNotEquals(0, last.getJMSExpiration());
+    }
+
+    @Test
+    void delayThatHasPassedMeansNow() throws Exception {
+        outbox.add(db, OutboxMessage.to(name).text("due").deliveryDelay(Duration.ofMillis(-5)));
+        commitAndRelay();
+        assertEquals("due", receive(name).getBody(String.class));
     }
 
     @Test
