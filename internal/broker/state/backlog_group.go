@@ -33,7 +33,6 @@ type group struct {
 	marked bool   // is in dirty.groups
 	// closed is true if the last delivered message was marked as the end of the group, or went to a worker.
 	closed     bool
-	paced      bool   // it waits for group-rate (dispatcher_rate.go)
 	owner      uint64 // ID of the owning link, lockedGroup or 0; an ended link stays the owner until held is 0
 	assignment uint64 // the value of groups.lastAssignment when it got its owner
 	held       uint32 // number of the group's deliveries that links hold, or that lock it during a back-off
@@ -46,6 +45,8 @@ type group struct {
 	listedIn  *timers.Heap[*group]
 	heapIndex [2]int // its index + 1 in listedIn, and in groups.byAge
 	blocked   uint32 // its part of groups.blocked
+	// hasPace is true while group-rate remembers the group, and paced while that makes it wait (dispatcher_rate.go).
+	hasPace, paced bool
 }
 
 // groupHeaps holds groups that have waiting messages, by their first one.
@@ -204,8 +205,9 @@ func (bl *backlog) groupAllows(s *subscription, l *link, mi uint32) bool {
 	if s.groups == nil {
 		return true
 	}
-	code := s.waitsAs(bl.store.messages.At(mi).seq, bl.store.groupCode(mi))
-	return code == 0 || bl.mayReceive(l, s.groups.byID[code>>1])
+	seq := bl.store.messages.At(mi).seq
+	g := s.groups.byID[s.waitsAs(seq, bl.store.groupCode(mi))>>1]
+	return bl.mayReceive(l, g) && !bl.awaitsOffer(s, g, seq)
 }
 
 // ensureGroup returns the group with that code, which it creates without an owner if necessary.

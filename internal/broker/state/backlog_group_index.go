@@ -102,7 +102,7 @@ func (bl *backlog) pushToGroup(s *subscription, g *group, seq uint64) {
 }
 
 // enqueueGroup puts g in its owner's heap, or in the heap of orphaned groups if it has no live owner. A group
-// without waiting messages is in neither, and is deleted if it has no owner, has nothing in flight, and is not paced.
+// without waiting messages is in neither, and is deleted if it has no owner, no pace and nothing in flight.
 func (bl *backlog) enqueueGroup(s *subscription, g *group) {
 	heaps := &s.groups.orphaned
 	if l := bl.links.byID[g.owner]; l != nil && bl.links.isLive(l.id) {
@@ -135,7 +135,7 @@ func (s *subscription) listGroup(g *group, heaps *groupHeaps) {
 	}
 	to.Update(g, true)
 	g.listedIn = nil
-	if g.owner == 0 && g.held == 0 && !g.paced {
+	if g.owner == 0 && g.held == 0 && !g.hasPace {
 		delete(s.groups.byID, g.id)
 	}
 }
@@ -299,7 +299,7 @@ func (bl *backlog) clearGroupIndex(s *subscription) {
 		bl.offerGroups(s, ownerless...) // this deletes their records
 	}
 	for _, g := range gs.orphaned.takeAll() {
-		if g.owner == 0 {
+		if g.owner == 0 && !g.hasPace {
 			delete(gs.byID, g.id)
 		}
 	}

@@ -228,10 +228,15 @@ func (bl *backlog) offerGroups(s *subscription, freed ...*group) {
 		if !known {
 			continue
 		}
-		for _, span := range spans {
+		offered, rest := bl.splitOffer(s, g, spans)
+		for _, span := range offered {
 			passed.Add(span, maxPassed)
 		}
 		bl.markGroup(s, g)
+		if len(rest) > 0 {
+			s.groups.passed[g.id] = rest
+			continue
+		}
 		bl.totals.indexBytes -= passedCost
 		delete(s.groups.passed, g.id)
 		if !s.groups.needsRecord(g) {

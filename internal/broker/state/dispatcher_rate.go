@@ -45,27 +45,19 @@ func (dp *dispatcher) takeSlots(s *subscription, mi uint32) {
 	if !s.grouping() {
 		dp.backlog.joinHeldGroups(s)
 	}
-	if s.groups == nil {
-		dp.backlog.initGroups(s)
-	}
-	if dp.takeSlot(dp.subscriptions.ensurePacer(s, true), code>>1) {
-		g := dp.backlog.ensureGroup(s, code)
-		g.paced = true
-		dp.backlog.enqueueGroup(s, g)
-	}
+	dp.takeSlot(dp.subscriptions.ensurePacer(s, true), code>>1)
 }
 
-// takeSlot gives a delivery the next slot of its group, and reports whether the one after it must wait.
-func (dp *dispatcher) takeSlot(p *pacer, group uint32) (waits bool) {
+// takeSlot gives a delivery the next slot of its group.
+func (dp *dispatcher) takeSlot(p *pacer, group uint32) {
 	x, now := dp.subscriptions.spacingOf(p), dp.cluster.uptime*nanosPerMilli
 	slot := now
 	if last, ok := p.paces[group]; ok {
 		slot = min(max(last.slot+x.interval, now-x.slack), now) // the rate may have been lowered
 	}
-	waits = slot+x.interval > now
-	dp.subscriptions.setPace(p, group, slot, waits)
+	dp.subscriptions.setPace(p, group, slot, slot+x.interval > now)
 	dp.subscriptions.schedulePacer(p)
-	return waits
+	dp.backlog.followPace(p, group)
 }
 
 // postponeOutsider starts a back-off for a chosen message if its group is paced, and reports whether it did. Only a
@@ -112,6 +104,7 @@ func (dp *dispatcher) runPacer(p *pacer, limit int) {
 	for ; dp.entry.steps < limit; dp.entry.steps++ {
 		if first, ok := firstOf(&p.free, oldest); ok {
 			sb.forgetPace(p, first.group)
+			dp.backlog.followPace(p, first.group)
 			continue
 		}
 		first, ok := firstOf(&p.waiting, now-x.interval+1)
@@ -121,11 +114,6 @@ func (dp *dispatcher) runPacer(p *pacer, limit int) {
 		// If this entry is late, the group may still catch up on the slack.
 		sb.setPace(p, first.group, max(first.slot, oldest), false)
 		sb.requestDispatch(s)
-		if p.ofGroups {
-			g := s.groups.byID[first.group]
-			g.paced = false
-			dp.backlog.enqueueGroup(s, g)
-			dp.backlog.offerGroups(s, g)
-		}
+		dp.backlog.followPace(p, first.group)
 	}
 }

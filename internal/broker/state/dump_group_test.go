@@ -166,7 +166,7 @@ func (m *Machine) verifyGroups(s *subscription) error {
 	for id, g := range gs.byID {
 		blocked += uint64(g.blocked)
 		if g.id != id || g.held != count[id] || g.backoffs != backoffs[id] ||
-			g.owner == 0 && (g.held > 0 || g.first == 0 && !g.paced) || g.marked ||
+			g.owner == 0 && (g.held > 0 || g.first == 0 && !g.hasPace) || g.marked ||
 			g.paced != (pacer != nil && pacer.paces[id].waits) || g.first != 0 && g.paced != (g.listedIn == &gs.paced) ||
 			g.stored != (g.owner != 0 && g.owner != lockedGroup || gs.passed[id] != nil) ||
 			g.owner == lockedGroup && g.held == 0 {
@@ -177,6 +177,13 @@ func (m *Machine) verifyGroups(s *subscription) error {
 		}
 		if g.owner != 0 {
 			known++
+		}
+	}
+	if pacer != nil {
+		for id, x := range pacer.paces {
+			if g := gs.byID[id]; g == nil || !g.hasPace || x.offeredTo != 0 && gs.passed[id] == nil {
+				return fmt.Errorf("the pace %+v belongs to the group %+v", x, g)
+			}
 		}
 	}
 	if known != len(gs.byAge.Items)+gs.locked {

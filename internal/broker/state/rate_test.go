@@ -2,12 +2,14 @@ package state
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
 )
 
 func perPeriod(s command.Setting, count, ms uint64) command.PolicyValue {
@@ -64,6 +66,86 @@ func TestGroupThatWaitsForItsRateHoldsUpNoOther(t *testing.T) {
 		p.post("q", "b/b2")
 		p.wantDispatched("1:b2")
 	})
+}
+
+func TestSelectorDoesNotPassAWaitingGroupsBacklogAgain(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.policy("q", oneOfEachGroup)
+	p.attach(&command.LinkOpen{Link: 1, Address: "q", Create: true, Filter: parsed(t, "JMSPriority = 4")}, 100)
+	p.post("q", backlogOf("g", 1, 3*minSteps)...)
+	p.tick(1)
+	for i := 1; i < 5; i++ {
+		p.wall, p.uptime = p.wall+slot, p.uptime+slot
+		p.post("q", "g0/last", fmt.Sprint("quiet", i, "/quiet"))
+		p.wantDispatched(fmt.Sprint("1:g0 ", i), "1:quiet")
+	}
+}
+
+func TestNewMessageDoesNotPassThoseThatItsGroupHasYetToOffer(t *testing.T) {
+	p := newBroker(t).connect(1, "p")
+	p.policy("q", number(command.DefaultTTL, 1000), oneOfEachGroup)
+	p.attach(&command.LinkOpen{Link: 1, Address: "q", Create: true, Filter: parsed(t, "JMSPriority = 4")}, 1000)
+	p.post("q", "a/a1", "a/expires")
+	p.tick(500)
+	p.post("q", append(slices.Repeat([]string{"/other"}, maxOffered), "a/a2")...)
+	p.wall, p.uptime = p.wall+slot-500, p.uptime+slot-500
+	p.post("q", "a/a3")
+	p.wantDispatched()
+	p.tick(slot - 1000)
+	p.wantDispatched("1:a2")
+}
+
+// Two consumers with selectors get credit and settle at random, while the groups offer their backlogs in parts.
+func TestSelectorsKeepAGroupsOrderUnderItsRate(t *testing.T) {
+	for seed := range testkit.ByForm[uint64](3, 30) {
+		rng := rand.New(rand.NewPCG(seed, 2))
+		p := newBroker(t).connect(1, "p")
+		p.noTwin = seed < 3
+		p.policy("q", perPeriod(command.GroupRate, []uint64{20, 200, 5000}[seed%3], 1000))
+		for link := uint32(1); link <= 2; link++ {
+			p.attach(&command.LinkOpen{Link: link, Address: "q", Create: true, Filter: parsed(t, "JMSPriority = 4")}, 0)
+			p.declare(link, command.Handlers(rng.IntN(3)), 0)
+		}
+		sent, got := map[string]int{}, map[string]int{}
+		var settles []command.Command
+		check := func() {
+			for i, e := range p.kind(command.EffectDeliver) {
+				var group string
+				var n int
+				if _, err := fmt.Sscan(p.dispatched()[i][2:], &group, &n); err != nil || n != got[group] {
+					t.Fatalf("seed %d: %s has got %d after %d others: %v", seed, group, n, got[group], err)
+				}
+				got[group]++
+				settles = append(settles,
+					&command.Settle{Conn: p.id, Link: e.Link, Disposition: acceptance, Refs: []command.DeliveryRef{e.Ref}})
+			}
+		}
+		for step := 0; step < 30 || !maps.Equal(sent, got); step++ {
+			if step > 20_000 {
+				t.Fatalf("seed %d: got %v of %v", seed, got, sent)
+			}
+			ms := rng.Int64N(70)
+			p.wall, p.uptime = p.wall+ms, p.uptime+ms
+			switch group := fmt.Sprint("g", rng.IntN(3)); {
+			case step < 30 && step%10 == 0:
+				var messages []string
+				for range maxOffered + rng.IntN(50) {
+					messages = append(messages, fmt.Sprintf("%s/%[1]s %d", group, sent[group]))
+					sent[group]++
+				}
+				p.post("q", messages...)
+			case step < 60 && step%4 == 0:
+				p.post("q", fmt.Sprintf("%s/%[1]s %d", group, sent[group]))
+				sent[group]++
+			case len(settles) > 0 && rng.IntN(2) == 0:
+				p.do(1, settles...)
+				settles = nil
+			default:
+				p.allow(uint32(1+rng.IntN(2)), uint32(1+rng.IntN(20)))
+			}
+			check()
+		}
+	}
 }
 
 func TestChangedRateAppliesAtOnce(t *testing.T) {

@@ -57,9 +57,11 @@ type pacer struct {
 
 // pace is the state of one group under a rate.
 type pace struct {
-	slot   int64 // that of its last delivery
-	waits  bool  // it may have no delivery yet
-	stored bool
+	slot int64 // that of its last delivery
+	// offeredTo is 0, or the number from which links with selectors must keep off the group (backlog_paced.go).
+	offeredTo uint64
+	waits     bool // it may have no delivery yet
+	stored    bool
 }
 
 type slotOfGroup struct {
@@ -131,9 +133,18 @@ func (sb *subscriptionTable) setPace(p *pacer, group uint32, slot int64, waits b
 	} else {
 		sb.totals.paces++
 	}
-	x := pace{slot, waits, old.stored}
+	x := pace{slot, old.offeredTo, waits, old.stored}
 	p.paces[group] = x
 	p.listOf(x).Add(slotOfGroup{slot, group})
+	sb.dirty.paces = append(sb.dirty.paces, paceRef{p, group})
+}
+
+// limitOffer sets offeredTo in the pace of a group, which must exist.
+func (sb *subscriptionTable) limitOffer(s *subscription, group uint32, to uint64) {
+	p := sb.pacerOf(s, true)
+	x := p.paces[group]
+	x.offeredTo = to
+	p.paces[group] = x
 	sb.dirty.paces = append(sb.dirty.paces, paceRef{p, group})
 }
 
@@ -204,7 +215,7 @@ func (sb *subscriptionTable) flushPaces() {
 			continue
 		}
 		wr.keyBuf = keys.AppendGroup(wr.keyBuf[:0], wr.group, keys.Pace, at.pacer.subscription, at.group)
-		wr.valueBuf = putBools(putInt(wr.valueBuf[:0], x.slot), x.waits)
+		wr.valueBuf = putBools(putUint(putInt(wr.valueBuf[:0], x.slot), x.offeredTo), x.waits)
 		wr.save(x.stored, wr.keyBuf, wr.valueBuf)
 		x.stored = true
 		at.pacer.paces[at.group] = x
@@ -217,15 +228,16 @@ func (m *loader) pace(k, v *varint.Reader) error {
 	if s == nil || (group != 0 && s.groups == nil) {
 		return missing("the subscription")
 	}
-	x := pace{slot: v.Int(), stored: true}
+	x := pace{slot: v.Int(), offeredTo: v.Uint(), stored: true}
 	readBools(v, &x.waits)
 	p := m.subscriptions.ensurePacer(s, group != 0)
 	p.paces[group] = x
 	p.listOf(x).Add(slotOfGroup{x.slot, group})
 	m.totals.paces++
 	m.subscriptions.schedulePacer(p)
-	if x.waits && group != 0 {
-		m.backlog.ensureGroup(s, group<<1).paced = true
+	if group != 0 {
+		g := m.backlog.ensureGroup(s, group<<1)
+		g.hasPace, g.paced = true, x.waits
 	}
 	return nil
 }

@@ -145,11 +145,8 @@ func (x *workSearch) isHeldUp(id uint32) bool {
 }
 
 // isUnderRate reports whether a group has had its last delivery so recently that group-rate sets its speed.
-func (x *workSearch) isUnderRate(id uint32) (found bool) {
-	if p := x.view.subscriptions.pacerOf(x.s, true); p != nil {
-		_, found = p.paces[id]
-	}
-	return found
+func (x *workSearch) isUnderRate(id uint32) bool {
+	return x.s.groups != nil && x.s.groups.byID[id] != nil && x.s.groups.byID[id].hasPace
 }
 
 // onlyLacksConsumers reports whether messages wait for a consumer, and not for a failure in their group.

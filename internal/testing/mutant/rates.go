@@ -20,7 +20,7 @@ var (
 		in("broker/state loader.pace").after(`readBools(v, &x.waits)`, `return nil`))
 	// PacedGroupStaysOut does not put a group back in its heap when its slot has come.
 	PacedGroupStaysOut = define("paced-group-stays-out", "C34", byRates,
-		in("broker/state dispatcher.runPacer").skip(`dp.backlog.enqueueGroup(s, g)`))
+		in("broker/state backlog.followPace").replace(`bl.enqueueGroup(p.sub, g)`, `if g.paced { bl.enqueueGroup(p.sub, g) }`))
 )
 
 // Rates returns the mutants that the simulator's runs with rate limits must find.

@@ -24,6 +24,7 @@ export function reasonBadge(reason) {
 const buttons = [
   [/^(queue|topic) resume/, "“Resume” on the address's page"],
   [/^queue purge/, "“Purge” on the queue's page"],
+  [/^policy update \S*::/, "“Add a policy” in Policies"],
   [/^(queue|topic|policy) update/, "“Set its policy” on the address's page"],
   [/^(queue|topic) retry --dead-letter/, "“Dead-letter” in the address's list of failing messages",
     ["manage", "consume"]],
