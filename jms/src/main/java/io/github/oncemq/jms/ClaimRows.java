@@ -79,6 +79,12 @@ final class ClaimRows {
                 database, "UPDATE {table} SET handled_at = ? WHERE consumer = '#outbox' AND id = ?", found.here, key);
     }
 
+    /** Waits for a new place that is not yet visible, as while its commit waits for a standby. */
+    void awaitRenewal(RelayDatabase database, long claimant) throws SQLException {
+        write(database, "UPDATE {table} SET handled_at = handled_at WHERE consumer = '#outbox' AND id = ?",
+                id + "@" + claimant);
+    }
+
     /** Ends that cluster's claim, and leaves another's alone. */
     boolean free(RelayDatabase database, long claimant) throws SQLException {
         return write(database, "DELETE FROM {table} WHERE consumer = '#outbox' AND (id = ? AND handled_at = ? "

@@ -101,6 +101,7 @@ final class OutboxClaim {
     private boolean freeUnlessRenewed(RelayDatabase database, ClaimRows.Reading before)
             throws SQLException, InterruptedException {
         Thread.sleep(OWNER_WAIT_MILLIS);
+        rows.awaitRenewal(database, before.claimant);
         ClaimRows.Reading now = read(database);
         boolean isUnchanged = now != null && now.claimant == before.claimant && now.place == before.place;
         return !isUnchanged || rows.free(database, before.claimant);

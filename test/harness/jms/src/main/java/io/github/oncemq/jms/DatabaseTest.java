@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.google.gson.Gson;
 import com.google.gson.JsonArray;
@@ -35,6 +36,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Callable;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -199,6 +201,26 @@ class DatabaseTest {
         commit(refusalOf(9).split("copy, run: |\n")[2]);
         assertEquals("", refusalOf(9));
         assertTrue(refusalOf(8).contains("serves another cluster"));
+    }
+
+    /** The owner's commit may be waiting for a standby. */
+    @Test
+    void renewalThatHasBegunKeepsTheClaim() throws Exception {
+        assumeTrue(pool.getJdbcUrl().contains("postgresql"));
+        new Outbox(name + "_outbox").createTable(pool);
+        new Inbox(name, name + "_inbox").createTable(pool);
+        assertEquals("", refusalOf(7));
+        commit("UPDATE {table} SET handled_at = 1 WHERE id LIKE '%@7'");
+        Table table = new Table(db, name + "_inbox");
+        table.execute("UPDATE {table} SET handled_at = 2 WHERE id LIKE '%@7'");
+        FutureTask<String> other = new FutureTask<>(() -> refusalOf(8));
+        new Thread(other).start();
+        String waiting = "SELECT count(*) FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))";
+        while (table.number(waiting) == 0 && !other.isDone()) {
+            table.execute("SELECT pg_sleep(0.05)");
+        }
+        db.commit();
+        assertTrue(other.get().contains("serves another cluster"));
     }
 
     /** The inbox sees a message only after Qpid has decoded it, which keeps just the last section of a body. */
