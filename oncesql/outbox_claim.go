@@ -71,6 +71,9 @@ func (o *Outbox) freeCopy(ctx context.Context, q querier, c *claim, s claimState
 	if err := pause(ctx, claimOwnerWait, nil); err != nil {
 		return s, err
 	}
+	if err := c.awaitRenewal(ctx, q, s); err != nil {
+		return s, err
+	}
 	// The outbox is not read again, because this program may have added to it meanwhile.
 	later, err := c.read(ctx, q)
 	if err != nil || later.claimant != s.claimant || later.place != s.place {
@@ -130,10 +133,10 @@ func (r *relay) checkClaim(ctx context.Context, t *table) error {
 	return err
 }
 
-// checkClaim refuses the start of a service whose outbox serves another cluster. Unless the broker and the database
-// answer at once, it leaves that to the relay.
+// checkClaim refuses the start of a service whose outbox serves another cluster. Unless the broker answers at once,
+// it leaves that to the relay.
 func (s *service) checkClaim(ctx context.Context, t *preparedTables) error {
-	ctx, cancel := context.WithTimeout(ctx, claimBrokerWait+claimOwnerWait+closeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, silenceLimit)
 	defer cancel()
 	brief, cancel := context.WithTimeout(ctx, claimBrokerWait)
 	defer cancel()

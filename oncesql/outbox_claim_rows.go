@@ -93,11 +93,22 @@ func placeOfFile(ctx context.Context, q querier) (int64, error) {
 	return int64(crc32.ChecksumIEEE([]byte(host + " " + file))), err
 }
 
+// awaitRenewal waits for a notePlace that has begun. After a restart, that stays invisible until a synchronous standby
+// is back.
+func (c *claim) awaitRenewal(ctx context.Context, q querier, s claimState) error {
+	return c.try(ctx, q, "UPDATE {table} SET handled_at = handled_at WHERE consumer = '#outbox' AND id = ?", c.placeID(s))
+}
+
 // free deletes the rows of s, but no claim that another cluster has made since.
 func (c *claim) free(ctx context.Context, q querier, s claimState) error {
 	const template = "DELETE FROM {table} WHERE consumer = '#outbox' AND (id = ? AND handled_at = ? OR id = ?)"
-	_, err := q.Exec(ctx, c.sql(template), c.id, s.claimant, c.placeID(s))
-	if rulesOutClaim(err) { // a claim that cannot be deleted still counts
+	return c.try(ctx, q, template, c.id, s.claimant, c.placeID(s))
+}
+
+// try ignores a statement that is ruled out, because a claim that cannot be changed still counts.
+func (c *claim) try(ctx context.Context, q querier, template string, args ...any) error {
+	_, err := q.Exec(ctx, c.sql(template), args...)
+	if rulesOutClaim(err) {
 		return nil
 	}
 	return c.inbox.wrap(err)

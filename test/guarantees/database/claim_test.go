@@ -196,7 +196,7 @@ func loggerOf(logged chan<- error) *slog.Logger {
 	return slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: pass}))
 }
 
-// The owner's renewal of the place is held back until the other relay has read the old one.
+// The owner's renewal of the place stays uncommitted for longer than the other relay's wait, as if it needed a standby.
 func TestAClaimStaysIfItsOwnerReturnsWhileAnotherRelayWaits(t *testing.T) {
 	testkit.LongOnly(t)
 	t.Parallel()
@@ -205,10 +205,10 @@ func TestAClaimStaysIfItsOwnerReturnsWhileAnotherRelayWaits(t *testing.T) {
 	const move = "UPDATE oncemq.inbox SET handled_at = -handled_at WHERE id LIKE 'outbox@%'"
 	must(db.Exec(move))
 	developer, owner := newBroker(t), must(db.Begin())
-	must(owner.Exec(move + "; LOCK TABLE oncemq.outbox"))
+	must(owner.Exec(move))
 	refusals := startRelayOf(t, developer, db)
-	until("the other looks at the outbox", func() bool {
-		return db.count("pg_stat_activity WHERE datname = current_database() AND wait_event = 'relation'") > 0
+	until("the other waits for the renewal", func() bool {
+		return db.count("pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") > 0
 	})
 	check(owner.Commit())
 	awaitRefusal(t, refusals)
