@@ -54,7 +54,8 @@ func TestURLIsRefusedWithoutItsPassword(t *testing.T) {
 		_, fromOpen := Open(text)
 		_, fromService := NewService("shop", "amqp://broker.invalid", text, nil)
 		for _, err := range []error{fromOpen, fromService} {
-			if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "XX") || strings.Contains(got, "77") {
+			got := fmt.Sprint(err)
+			if !strings.Contains(got, want) || strings.Contains(got, "XX") || strings.Contains(got, "77") {
 				t.Errorf("%q: %s; want %q", text, got, want)
 			}
 		}

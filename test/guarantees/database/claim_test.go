@@ -146,7 +146,8 @@ func TestAClaimOutlastsARestartOfItsDatabase(t *testing.T) {
 	// The relay renews its claim even without its cluster.
 	check(production.Stop(syscall.SIGKILL))
 	restart()
-	until("the place is renewed", func() bool { return db.count(fmt.Sprint("oncemq.inbox WHERE handled_at = ", before)) == 0 })
+	oldPlace := fmt.Sprint("oncemq.inbox WHERE handled_at = ", before)
+	until("the place is renewed", func() bool { return db.count(oldPlace) == 0 })
 	check(owner.Stop(t.Context()))
 	cure(t, refusalOf(t, newSQLService(t, developer.URLs(), db, defaults)), "serves another cluster")
 
