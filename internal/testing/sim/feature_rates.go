@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
-	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
 )
 
 // startRates lets workers and other consumers read a backlog under max-rate, group-rate or both. They fail and release
@@ -69,7 +68,7 @@ func (w *workload) watchRates(groups []string, ofQueue, ofGroup command.Rate) {
 		for _, ref := range fresh {
 			spans["the queue"] = append(spans["the queue"], span)
 			w.checkRate("the queue", ofQueue, spans["the queue"])
-			if group := groups[ref.Message&seqnum.CounterMask-1]; group != "" {
+			if group := groups[ref.Message-1]; group != "" {
 				spans[group] = append(spans[group], span)
 				w.checkRate("group "+group, ofGroup, spans[group])
 			}
