@@ -32,7 +32,9 @@ func (n *Node) allProtocols() []protocol.Protocol {
 		}),
 		openmqfrontend.New(openmqfrontend.Config{Cluster: topology{n}, Login: cfg.OpenMQLogin, IdleTimeout: cfg.IdleTimeout}),
 		corefrontend.New(corefrontend.Config{Cluster: &backupTopology{node: n}, Now: time.Now, Random: rand.Uint64}),
-		stompfrontend.New(stompfrontend.Config{Version: n.opts.Version, AsActiveMQ: cfg.STOMPAsActiveMQ}),
+		stompfrontend.New(stompfrontend.Config{
+			Version: n.opts.Version, AsActiveMQ: cfg.STOMPAsActiveMQ, Cluster: topology{n},
+		}),
 		openwirefrontend.New(openwirefrontend.Config{Cluster: likelyTopology{n}, Fence: n.fence, Version: n.opts.Version}),
 	}
 }

@@ -37,6 +37,7 @@ type client struct {
 	answers, messages []*stomp.Frame
 	receipts          int
 	token, server     string
+	nodes             string
 	closed            bool
 }
 
@@ -58,6 +59,7 @@ func dial(w *gatewaytest.Wire, headers ...string) (*client, error) {
 	answer, err := c.answerTo("")
 	if err == nil {
 		c.token, c.server = answer.Get("oncemq-token"), answer.Get("server")
+		c.nodes = answer.Get(headerNodes)
 	}
 	return c, err
 }

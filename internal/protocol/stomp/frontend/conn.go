@@ -182,6 +182,9 @@ func (c *conn) connected() {
 		f.Add(headerClient, "true")
 		f.Add("oncemq-outbox-reports", "true")
 		f.Add(headerCluster, fmt.Sprint(c.gw.ClusterNumber()))
+		if nodes := c.otherNodes(); nodes != "" {
+			f.Add(headerNodes, nodes)
+		}
 	}
 	c.out.write(&f)
 	c.gw.WakeBy(c.gw.Now())

@@ -11,6 +11,7 @@ import (
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/gateway"
 	"github.com/oncemq/oncemq/internal/message/jms"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
 )
 
@@ -22,6 +23,8 @@ const (
 	headerClient = "oncemq-client"
 	// headerCluster, in CONNECTED, has the number by which a relay claims an outbox.
 	headerCluster = "oncemq-cluster"
+	// headerNodes, in CONNECTED, lists where the client can go if its node fails.
+	headerNodes = "oncemq-nodes"
 	// addressNext is the destination of a SEND that asks for a subscription's next message.
 	addressNext = "$oncemq.next"
 	// condHeldBack is the condition for a SEND that has waited for as long as its header oncemq-wait allows.
@@ -44,6 +47,22 @@ func extendHello(h *gateway.Hello, f *stomp.Frame) *gateway.Refusal {
 		h.Failover = gateway.ResolvesTransactions
 	}
 	return nil
+}
+
+// otherNodes returns the value of headerNodes. It is empty for a WebSocket client, because nodes do not know the
+// addresses of each other's WebSocket listeners.
+func (c *conn) otherNodes() string {
+	peer := c.gw.Peer()
+	if c.cfg.Cluster == nil || peer.Web {
+		return ""
+	}
+	var addresses []string
+	for _, m := range c.cfg.Cluster.Topology(protocol.Socket{Secure: peer.Secure}).FailoverOrder() {
+		if !m.Self {
+			addresses = append(addresses, m.HostPort())
+		}
+	}
+	return strings.Join(addresses, ",")
 }
 
 // handlersOf reads the header oncemq-handlers of a SUBSCRIBE, with which a worker shares its groups.

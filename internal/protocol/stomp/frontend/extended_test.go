@@ -7,6 +7,7 @@ import (
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/message"
+	"github.com/oncemq/oncemq/internal/protocol"
 	"github.com/oncemq/oncemq/internal/protocol/stomp"
 	"github.com/oncemq/oncemq/internal/testing/gatewaytest"
 )
@@ -46,6 +47,20 @@ func TestExtendedClientGetsOnlyTheMessagesThatItAsksFor(t *testing.T) {
 	u.ok("NACK", id(u.pull("first", "1")), "oncemq-error:no")
 	u.ok("ACK", id(u.pull("first", "2")))
 	u.expect("")
+}
+
+func TestExtendedClientIsToldOfTheOtherNodesWithStandbysLast(t *testing.T) {
+	b := gatewaytest.NewBroker(t, New(Config{Cluster: protocol.Topology{Members: []protocol.Member{
+		{Address: protocol.Address{Host: "mq1", Port: 5672}, Self: true, Up: true},
+		{Address: protocol.Address{Host: "far", Port: 5672}, Standby: true},
+		{Address: protocol.Address{Host: "2001:db8::3", Port: 5673}, Up: true},
+	}}}).Codec)
+	if got, want := connect(t, b, extendedClient+"1").nodes, "[2001:db8::3]:5673,far:5672"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := connect(t, b).nodes; got != "" {
+		t.Errorf("a plain client got %q", got)
+	}
 }
 
 func TestReleaseWithAnErrorCountsNoFailure(t *testing.T) {

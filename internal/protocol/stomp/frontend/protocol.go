@@ -25,6 +25,8 @@ type Config struct {
 	// AsActiveMQ adds that word to the node's name in CONNECTED. stomp-php looks for it anywhere in the header, and
 	// leaves out the headers for durable subscriptions and prefetch otherwise.
 	AsActiveMQ bool
+	// Cluster has the nodes that CONNECTED announces in the extended mode. It may be nil.
+	Cluster protocol.Cluster
 	// Random fills a slice with random bytes (default crypto/rand). The simulator replaces it.
 	Random func(b []byte)
 }
