@@ -2,7 +2,7 @@
 import { Client, type StompHeaders, Versions } from "@stomp/stompjs";
 import { Deadline } from "./deadline.js";
 import { brokerError, describe, lost, type OncemQError, Refused } from "./errors.js";
-import type { Node, Settings } from "./settings.js";
+import { learnNodes, type Node, type Settings } from "./settings.js";
 import { Socket } from "./socket.js";
 
 const TICK_MS = 500;
@@ -69,6 +69,7 @@ export class Connection {
         this.token = headers["oncemq-token"] ?? "";
         this.cluster = Number(headers["oncemq-cluster"]) || 0;
         this.#takesReports = "oncemq-outbox-reports" in headers;
+        learnNodes(settings, headers["oncemq-nodes"]);
         if (headers["oncemq-client"] && !OLD_RELEASE.test(headers.server)) resolve();
         else this.abandon(new Misconfigured(`${node.url} runs ${headers.server}: upgrade to OncemQ v0.9.0 or later`));
       };

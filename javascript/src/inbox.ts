@@ -141,7 +141,7 @@ function noteCause({ cause }: Entry): void {
 /** Throws the error as one that counts no failure, unless it is a Reject. */
 export function retryLater(cause: unknown): never {
   if (cause instanceof Reject || cause instanceof RetryLater) throw cause;
-  throw new RetryLater(`the inbox's database: ${describe(cause)}`, { cause });
+  throw new RetryLater(`the database: ${describe(cause)}`, { cause });
 }
 
 async function inTransaction(pool: DatabasePool, work: (db: Database) => Promise<void>): Promise<void> {

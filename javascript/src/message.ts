@@ -46,7 +46,7 @@ export class Message<Body = unknown> {
   priority = 4;
   /** The ms until the message expires. */
   declare ttl?: number;
-  /** The ms until the message is delivered. A received message has none. */
+  /** The ms until the message is delivered; zero or less means now. A received message has none. */
   declare delay?: number;
   /** When the message was created, by its sender's clock. By default it is the time of the send. */
   declare timestamp?: Date;

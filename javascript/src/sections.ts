@@ -88,7 +88,7 @@ function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
   add("x-opt-oncemq-inbox-notes", trail?.notes.join(" "));
   add("x-opt-oncemq-invented-id", trail?.inventedId);
   add("x-opt-oncemq-cause", trail?.cause);
-  add(DELAY, whole("delay", message.delay ?? 0, 0, MAX_DELAY));
+  add(DELAY, Math.max(whole("delay", message.delay ?? 0, -MAX_DELAY, MAX_DELAY), 0));
   // With these two, Python reads a datetime and a Decimal.
   add("x-opt-oncemq-datetimes", writer.hasDates || received?.["x-opt-oncemq-datetimes"]);
   add("x-opt-oncemq-decimals", received?.["x-opt-oncemq-decimals"]);

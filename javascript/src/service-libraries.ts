@@ -108,7 +108,8 @@ async function copyDrizzle(orm: any): Promise<(client: object) => any> {
     const { pgTable, text } = require("drizzle-orm/pg-core");
     const sample: string = orm.select().from(pgTable("t", { snakeCase: text(), camel_case: text() })).toSQL().sql;
     const casing = ["snake_case", "camelCase"].find((name) => sample.includes(name));
-    return (client) => drizzle({ client, casing, schema: orm._.fullSchema, cache: orm.$cache });
+    const { fullSchema: schema, relations } = orm._; // Drizzle 0.45 has the first, and 1.0 the second
+    return (client) => drizzle({ client, casing, schema, relations, cache: orm.$cache });
   } catch (cause) {
     throw new TypeError("a service needs Drizzle from drizzle-orm/node-postgres", { cause });
   }

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { type ConnectionOptions, createSecureContext } from "node:tls";
 import { checkMillis, LONGEST } from "./deadline.js";
-import { checkOptions, OncemQError } from "./errors.js";
+import { checkOptions, OncemQError, RetryAfter } from "./errors.js";
 import { Tracing } from "./tracing.js";
 
 export interface ConnectOptions {
@@ -22,6 +22,11 @@ export interface ConnectOptions {
   tls?: ConnectionOptions;
   /** Allows a password or token without TLS, to a node on another host. */
   allowCleartext?: boolean;
+  /**
+   * Keeps the client to the given addresses. By default it also tries those that the nodes announce. Set it if the
+   * client reaches the nodes through a tunnel, proxy or load balancer.
+   */
+  ignoreServerList?: boolean;
   /** The ms for which connect and each call try to reach a majority; 30,000 by default. */
   timeout?: number;
   /** The ms for which a node may send nothing before the client leaves it; 3,000 by default, and at least 1,000. */
@@ -38,7 +43,10 @@ export interface ConnectOptions {
   tracing?: boolean;
   /** Ends the wait of connect. It has no effect afterwards. */
   signal?: AbortSignal;
-  /** Gets each error that the client recovers from, such as a failover or a handler's. The default prints it. */
+  /**
+   * Gets each error that the client recovers from, such as a failover or a handler's. The default prints it, except for
+   * RetryAfter, which is no fault.
+   */
   onError?: (error: Error) => void;
 }
 
@@ -50,7 +58,10 @@ export interface Node {
 }
 
 export interface Settings extends ConnectOptions {
+  /** The given ones, and then those that learnNodes has added. */
   nodes: Node[];
+  /** Whether a login may go only to this machine, because it would be in clear. */
+  isLocal: boolean;
   spans: Tracing;
   timeout: number;
   silence: number;
@@ -60,8 +71,9 @@ export interface Settings extends ConnectOptions {
 
 const OPTIONS = [
   "user", "password", "token", "caFile", "tls", "allowCleartext", "timeout", "silence", "heartbeat", "signal",
-  "onError", "name", "tracing",
+  "onError", "name", "tracing", "ignoreServerList",
 ];
+const MAX_NODES = 64;
 const PORTS = new Map([["stomp", 5672], ["stomps", 5671], ["ws", 80], ["wss", 443]]);
 const HOST = /^(\[[0-9a-f:.]+\]|[\w.-]+)(?::(\d+))?(\/[\w./~-]*)?$/i;
 const LOOPBACK = /^(localhost|127(\.\d+){3}|::1)$/i;
@@ -89,16 +101,28 @@ export function readSettings(urls: string | readonly string[], options: ConnectO
   if (!user !== !password) throw new TypeError("give both a user and a password, or neither");
   if (/[\r\n\0]/.test(`${user}${password}`)) throw new TypeError("the user or the password contains a line break");
   if (!secure && (caFile || options.tls)) throw new TypeError("caFile and tls need stomps:// or wss:// addresses");
-  if (!secure && (password || token) && !options.allowCleartext && !nodes.every(({ host }) => LOOPBACK.test(host))) {
-    throw new TypeError("the login would be sent in clear: use stomps:// or wss://, or set allowCleartext; " +
-      "a throwaway node needs no user or password");
+  const isLocal = !secure && Boolean(password || token) && !options.allowCleartext;
+  if (isLocal && !nodes.every(({ host }) => LOOPBACK.test(host))) {
+    throw new TypeError("the login would be sent in clear: use stomps:// or wss://, or set allowCleartext here and " +
+      "cleartext-networks on the nodes; a throwaway node needs no user or password");
   }
   const tls = secure ? { ...options.tls, ...(caFile && { ca: readFileSync(caFile) }) } : undefined;
   if (tls) tls.secureContext ??= createSecureContext(tls); // or each attempt to connect would build its own
   // A callback that throws must not break off a commit.
   const report = (error: Error) => void Promise.resolve(error).then(onError).catch(print);
   const spans = new Tracing(options.tracing);
-  return { nodes, name, user, password, token, tls, timeout, silence, heartbeat, spans, onError: report };
+  const addresses = { nodes, isLocal, ignoreServerList: options.ignoreServerList };
+  return { ...addresses, name, user, password, token, tls, timeout, silence, heartbeat, spans, onError: report };
+}
+
+/** Adds the addresses that a node has announced, up to a total of 64. */
+export function learnNodes({ nodes, isLocal, ignoreServerList, tls }: Settings, announced = ""): void {
+  if (ignoreServerList) return;
+  for (const address of announced.split(",")) {
+    const node = nodeAt(tls ? "stomps" : "stomp", address);
+    if (!node || isLocal && !LOOPBACK.test(node.host)) continue;
+    if (nodes.length < MAX_NODES && !nodes.some(({ url }) => url === node.url)) nodes.push(node);
+  }
 }
 
 /** Returns the first 32 bytes of the base name of the script, or else of the runtime. It has no argument. */
@@ -110,6 +134,7 @@ function programName(): string {
 }
 
 function print(error: unknown): void {
+  if (error instanceof RetryAfter) return;
   console.error("oncemq:", error instanceof OncemQError ? String(error) : error);
 }
 
@@ -127,15 +152,22 @@ function parse(urls: string): { nodes: Node[]; login: string; secure: boolean } 
     schemes.add(scheme);
     if (login) logins.add(login);
     for (const address of hosts.split(",")) {
-      const [, host, digits, path = ""] = HOST.exec(address.trim()) ?? [];
-      const port = Number(digits ?? PORTS.get(scheme));
-      if (!host || port < 1 || port > 65535 || path.length > 1 && !scheme.startsWith("ws")) {
+      const node = nodeAt(scheme, address.trim());
+      if (!node) {
         throw new TypeError(`address ${nodes.length + 1} of the list is invalid: want host or host:port, ` +
           "as in stomp://mq1,mq2:5672, with an IPv6 address in brackets");
       }
-      nodes.push({ url: `${scheme}://${host}:${port}${path}`, host: host.replace(/[[\]]/g, ""), port });
+      nodes.push(node);
     }
   }
   if (schemes.size > 1 || logins.size > 1) throw new TypeError("the address list mixes schemes or credentials");
   return { nodes, login: [...logins][0] ?? "", secure: schemes.has("stomps") || schemes.has("wss") };
+}
+
+/** Returns undefined if the address is invalid. */
+function nodeAt(scheme: string, address: string): Node | undefined {
+  const [, host, digits, path = ""] = HOST.exec(address) ?? [];
+  const port = Number(digits ?? PORTS.get(scheme));
+  if (!host || port < 1 || port > 65535 || path.length > 1 && !scheme.startsWith("ws")) return undefined;
+  return { url: `${scheme}://${host}:${port}${path}`, host: host.replace(/[[\]]/g, ""), port };
 }

@@ -52,11 +52,17 @@ test("a value or option that would be lost is refused", async (t) => {
     new TypedNumber("byte", 128),
   ]) await assert.rejects(client.send(queue, body), /TypeError|RangeError/);
   for (const options of [
-    { duplicateID: "a" }, { duplicateId: 1 }, { ttl: 0 }, { delay: -1 }, { priority: 10 }, { timeout: "1" }, { id: -1 },
+    { duplicateID: "a" }, { duplicateId: 1 }, { ttl: 0 }, { delay: NaN }, { priority: 10 }, { timeout: "1" }, { id: -1 },
     { properties: { a: [] } }, { properties: new Map() },
   ]) await assert.rejects(client.send(queue, "x", Object(options)), /TypeError|RangeError/);
   await assert.rejects(client.send("/queue/$oncemq.outcome", "x"), TypeError);
   assert.deepEqual(await bodies(client, queue), []);
+});
+
+test("a delay that has passed means now", async (t) => {
+  const [client, queue] = [await open(t), newQueue()];
+  await client.send(queue, "due", { delay: -5 });
+  assert.deepEqual(await bodies(client, queue), ["due"]);
 });
 
 test("a large message crosses each transport", async (t) => {

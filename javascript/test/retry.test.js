@@ -39,6 +39,15 @@ test("groups wait in the broker after a refused commit", async (t) => {
   await passBlockedOrders(t, (tx) => tx.send(crowded, "receipt"), crowded);
 });
 
+test("RetryAfter is not printed, unlike RetryLater", async (t) => {
+  const printed = t.mock.method(console, "error", () => {});
+  const [client, queue] = [await open(t, undefined, { onError: undefined }), newQueue()];
+  const errors = [new RetryAfter(1, "too many requests"), new RetryLater("the bank is down")];
+  await client.send(queue, "x");
+  await client.consume(queue, () => errors.length > 0 ? Promise.reject(errors.shift()) : client.stop());
+  assert.deepEqual(printed.mock.calls.map((call) => call.arguments[1]), ["RetryLater: the bank is down"]);
+});
+
 test("RetryAfter keeps its delay in range, and refuses one that is no number", () => {
   assert.equal(new RetryAfter(-1).delay, 0);
   assert.equal(new RetryAfter(Infinity).delay, 366 * 24 * 3600 * 1000);

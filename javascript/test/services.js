@@ -44,8 +44,12 @@ const LIBRARIES = {
   async drizzle(connectionString) {
     const { drizzle } = await import("drizzle-orm/node-postgres");
     const { integer, pgTable, text } = await import("drizzle-orm/pg-core");
-    const bookings = pgTable("bookings", { Account: text(), Cents: integer() }); // they need the casing
-    const orm = drizzle(connectionString, { schema: { bookings }, casing: "snake_case" });
+    const { defineRelations } = Object(await import("drizzle-orm")); // from 1.0, where a table has its own casing
+    const table = defineRelations ? Object(await import("drizzle-orm/pg-core")).snakeCase.table : pgTable;
+    const bookings = table("bookings", { Account: text(), Cents: integer() }); // they need the casing
+    const schema = { bookings };
+    const config = defineRelations ? { relations: defineRelations(schema) } : { schema, casing: "snake_case" };
+    const orm = drizzle(connectionString, Object(config));
     orm.$client.on("error", () => {});
     return {
       database: orm,

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { RolledBack } from "oncemq";
 import { startCluster } from "oncemq/testing";
 import { drain, open } from "./nodes.js";
 
@@ -31,6 +32,18 @@ test("a cluster keeps its messages through the kill of its leader, which can sta
   first.start();
   await cluster.ready();
   assert.deepEqual([await cluster.depth("orders"), await cluster.depth("missing")], [2, 0]);
+});
+
+test("a client with one address goes on at an announced node, unless it ignores those", async (t) => {
+  const cluster = await startCluster(3);
+  t.after(() => cluster.close());
+  const [first] = cluster.nodes;
+  const [client, ignoring] = [await open(t, first.address), await open(t, first.address, { ignoreServerList: true })];
+  await first.kill();
+  await client.send("orders", "a plum");
+  await assert.rejects(ignoring.send("orders", "a pear", { timeout: 1000 }), RolledBack);
+  await Promise.all([client.close(), ignoring.close()]);
+  assert.equal(await cluster.depth("orders"), 1);
 });
 
 test("depth reads a subscription, with the messages that a consumer holds", async (t) => {

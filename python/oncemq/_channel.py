@@ -72,6 +72,7 @@ class Channel:
             if isinstance(error, LoginFailed):
                 raise self._explain(login, user, private) from None
             raise
+        settings.learn(self._engine.properties.get("failover-server-list"))
         self.wire.heartbeat_interval = min(self._engine.idle_timeout / 2 or 10, settings.heartbeat or math.inf)
 
     def _step_limit(self) -> float:

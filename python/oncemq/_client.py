@@ -43,8 +43,12 @@ def connect(
     heartbeat: float | None = None,
     silence: float | None = None,
     tracing: bool = False,
+    ignore_server_list: bool = False,
 ) -> "Client":
     """Connect to the first node of urls that answers, such as "amqps://mq1,mq2,mq3:5671".
+
+    After a failure, the client also tries the nodes that the cluster has announced. Set ignore_server_list if it
+    reaches the nodes through a tunnel, proxy or load balancer.
 
     The password itself is sent if the node takes it and the connection is private; otherwise SCRAM proves it.
     plain=False prefers SCRAM, which a directory account cannot use, and plain=True never uses it.
@@ -71,7 +75,7 @@ def connect(
     settings = read_settings(
         urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes, name, heartbeat, silence
     )
-    return Client(replace(settings, tracing=read_tracing(tracing)), timeout)
+    return Client(replace(settings, tracing=read_tracing(tracing), ignore_server_list=ignore_server_list), timeout)
 
 
 class Client:

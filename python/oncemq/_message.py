@@ -94,7 +94,7 @@ class Message(Holder, Generic[_Body]):
     ttl: float | None = None
     """Seconds until the message expires."""
     delay: float | None = None
-    """Seconds until the message is delivered. It is None in a received message."""
+    """Seconds until the message is delivered; zero or less means now. It is None in a received message."""
     address: str | None = field(default=None, init=False, compare=False)
     """The topic or queue that the sender put into the message, or else the receiver's, unless that is a wildcard."""
     delivery_count: int = field(default=0, init=False)

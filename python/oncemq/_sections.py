@@ -132,9 +132,9 @@ def _annotations(message: Message, unshown: Unshown, writer: Writer) -> bytes:
         annotations[_CAUSE] = message._cause
     if message._invented_id:
         annotations[_INVENTED_ID] = message._invented_id
-    if message.delay is not None and not 0 <= _seconds(message.delay) < math.inf:
-        raise ValueError(f"the delay is {message.delay} s: it must be finite, and must not be negative")
-    if message.delay:
+    if message.delay is not None and not math.isfinite(_seconds(message.delay)):
+        raise ValueError(f"the delay is {message.delay} s: it must be finite")
+    if message.delay and message.delay > 0:
         annotations[_DELAY] = round(message.delay * 1000)
     if writer.decimals:
         annotations[_DECIMALS] = True

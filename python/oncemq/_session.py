@@ -51,6 +51,7 @@ class Session:
         self.when_idle: Callable[[Session], None] | None = None
         """Called between jobs, at least once a second."""
         self._identity, self._attempts = uuid.uuid4(), 0
+        self._latest = settings.nodes[0]  # the node of the connection, or of the attempt that has failed
         self._token: TransactionToken | None = None
         self._line = line
         self._recipient = recipient
@@ -66,7 +67,7 @@ class Session:
             try:
                 return await work(self.connection or await self._get_connection(deadline))
             except ConnectionLost as error:
-                problems[nodes[(self._attempts - 1) % len(nodes)]] = without_frames(error)
+                problems[self._latest] = without_frames(error)
                 await self._give_up(error, deadline)
             if sum(isinstance(each, Misconfigured) for each in problems.values()) == len(set(nodes)):
                 raise Refused(f"check the scheme, the ports, the certificates and the versions: {_list(problems)}")
@@ -107,7 +108,7 @@ class Session:
             given.connection.log = self.log
             self._identity, self._attempts = given.identity, given.attempts
             self.connection = given.connection
-            self.node = given.connection.node
+            self.node = self._latest = given.connection.node
 
     def hand_over(self) -> None:
         """Give the connection of this free session to one that waits for it, if there is any."""
@@ -124,8 +125,9 @@ class Session:
 
     async def _connect(self, deadline: Deadline) -> None:
         nodes = self.settings.nodes
+        self._latest = nodes[self._attempts % len(nodes)]
         self._attempts += 1
-        connection = Connection(nodes[(self._attempts - 1) % len(nodes)], self.settings, self.log)
+        connection = Connection(self._latest, self.settings, self.log)
         await connection.log_in(self._identity, self._attempts, deadline)
         self.connection = connection
         try:

@@ -15,6 +15,7 @@ from ._tokens import AccessTokens
 from ._tracing import Tracing
 
 _PORTS = {"amqp": 5672, "amqps": 5671}
+_MAX_NODES = 64
 _SHORTEST_SILENCE = 1  # seconds; a node sends a heartbeat twice in that time
 _NAME = r"[\w-]{1,63}(?:\.[\w-]{1,63})*\.?"
 _HOST = re.compile(rf"(?:\[(?P<ipv6>[0-9A-Fa-f:.]+)\]|(?P<name>{_NAME}))(?::(?P<port>[0-9]+))?/?", re.ASCII)
@@ -35,6 +36,7 @@ class Settings:
     """Everything that is needed to connect. tls is None for amqp://."""
 
     nodes: list[Node]
+    """Those of the address list, and then those that learn has added. All sessions share the list."""
     tls: ssl.SSLContext | None
     user: str | None
     password: str | None = field(repr=False)
@@ -51,6 +53,18 @@ class Settings:
     heartbeat_thread: bool = False
     """Whether connections that receive need _heartbeats."""
     tracing: Tracing = Tracing()
+    ignore_server_list: bool = False
+
+    def learn(self, announced: object) -> None:
+        """Add the nodes of a failover-server-list, up to a total of 64."""
+        is_local = self.plain and not self.tls and not self.allow_cleartext  # another machine gets no such login
+        if self.ignore_server_list or is_local or not isinstance(announced, list):
+            return
+        for each in announced:
+            match each:
+                case {"network-host": str(host), "port": int(port)}:
+                    if (host, port) not in self.nodes and len(self.nodes) < _MAX_NODES:
+                        self.nodes.append(Node(host, int(port)))
 
 
 def read_tracing(option: bool) -> Tracing:

@@ -20,9 +20,11 @@ from ._errors import (
     OutcomeUnknown,
     Refused,
     Reject,
+    RetryAfter,
     Unavailable,
     is_blameless,
     refused_address,
+    retry_of,
 )
 from ._handler import Fatal, check_result
 from ._message import Message
@@ -337,4 +339,5 @@ class Worker:
         await self._borrowed.waiter.sleep(seconds, Deadline(None, self._stopping))
 
     def _report(self, error: Exception) -> None:
-        log.warning("consuming %r: %s", self._source.address, error)
+        level = logging.DEBUG if isinstance(retry_of(error), RetryAfter) else logging.WARNING
+        log.log(level, "consuming %r: %s", self._source.address, error)

@@ -56,6 +56,7 @@ def connect(
     max_in_flight: int = 32,
     heartbeat_thread: bool = True,
     tracing: bool = False,
+    ignore_server_list: bool = False,
 ) -> "Client":
     """Return a client that connects when it is awaited, or entered with async with. See oncemq.connect.
 
@@ -69,7 +70,7 @@ def connect(
         urls, user, password, ca_file, tls, token, plain, allow_cleartext, datetimes, name, heartbeat, silence
     )
     settings = replace(settings, heartbeat_thread=heartbeat_thread, tracing=read_tracing(tracing))
-    return Client(settings, timeout, max_in_flight)
+    return Client(replace(settings, ignore_server_list=ignore_server_list), timeout, max_in_flight)
 
 
 class Client:

@@ -145,6 +145,11 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(message.body, "wanted")
         self.assertAlmostEqual(message.ttl, 3600, delta=WAIT)
 
+    def test_delay_that_has_passed_means_now(self):
+        self.client.send(self.queue, oncemq.Message("due", delay=-0.005))
+        with self.client.transaction() as tx:
+            self.assertEqual(tx.receive(self.queue, timeout=0).body, "due")
+
     def test_bad_message_is_refused_before_it_is_sent(self):
         good = oncemq.Message("x")
         changes = [{"body": object()}, {"body": 2**70}, {"properties": {"a": []}}, {"properties": {1: 1}}]

@@ -55,6 +55,15 @@ class FailoverTest(unittest.TestCase):
             self.client.send("orders", "x")
         self.assertIn("silent for 1 s", "".join(self.logs.output))
 
+    def test_client_with_one_address_goes_on_at_an_announced_node_unless_it_ignores_those(self):
+        first = self.cluster.nodes[0]
+        client = self.enterContext(oncemq.connect(first.address, timeout=60))
+        ignoring = self.enterContext(oncemq.connect(first.address, timeout=60, ignore_server_list=True))
+        first.kill()
+        client.send("orders", "a plum")
+        self.assertFalse(ignoring.is_connected(1))
+        self.assertEqual(self.cluster.depth("orders"), 1)
+
     def test_received_message_comes_again_after_its_node_is_lost(self):
         self.client.send("orders", "x")
         with self.assertRaises(oncemq.RolledBack), self.client.transaction() as tx:

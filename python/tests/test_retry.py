@@ -52,6 +52,15 @@ class WaitInBrokerTest(unittest.TestCase):
     def test_messages_without_a_group_wait_after_an_error_of_another_call(self):
         self.pass_blocked_orders(lambda tx: throw(oncemq.NoReply("no price")), "no price", grouped=False)
 
+    def test_retry_after_is_no_warning_unlike_retry_later(self):
+        client = self.enterContext(oncemq.connect(self.cluster.urls, timeout=WAIT))
+        errors = [RetryLater("the bank is down"), RetryAfter(0.001, "too many requests")]
+        client.send("polite", "x")
+        with self.assertLogs("oncemq", "INFO") as logs:
+            client.consume("polite", lambda tx, order: throw(errors.pop()) if errors else client.stop())
+        self.assertIn("the bank is down", "".join(logs.output))
+        self.assertNotIn("too many requests", "".join(logs.output))
+
     def test_groups_wait_after_a_refused_commit(self):
         self.cluster.run("queue", "create", "crowded", "max-messages=1", "when-full=refuse")
         with oncemq.connect(self.cluster.urls, timeout=WAIT) as client:
