@@ -1,7 +1,7 @@
 // Moving messages from an outbox to the broker. The relays of our other languages have the same rules.
 import { backOff, Deadline } from "./deadline.js";
 import { describe, OncemQError } from "./errors.js";
-import type { Claim } from "./outbox-claim.js";
+import { CHECK_EVERY_MS, type Claim } from "./outbox-claim.js";
 import type { Pool } from "./pool.js";
 import { Floor } from "./relay-floor.js";
 import { Reporter } from "./relay-report.js";
@@ -33,6 +33,9 @@ export class Relay {
   /** It passes at a commit of this process since the latest pass began. */
   #woken = new Deadline();
   #server?: Server;
+  #cluster?: number;
+  /** When it next checks the claim. */
+  #checkAt = 0;
   #floor = new Floor();
   /** When the round goes on, or the next begins. */
   #retryAt = 0;
@@ -60,8 +63,7 @@ export class Relay {
   }
 
   async run(): Promise<void> {
-    const { pool, stopping, table } = this.source;
-    let claimant: number | undefined;
+    const { stopping, table } = this.source;
     let failures = 0;
     this.wake([]);
     while (!stopping.passed) {
@@ -69,7 +71,7 @@ export class Relay {
       const skipsPoll = this.#woken.passed || failures > 0;
       this.#woken = new Deadline();
       try {
-        claimant ??= await this.claim.take(pool, this.broker, stopping);
+        if (failures > 0 || performance.now() >= this.#checkAt) await this.#checkClaim();
         await this.#reporter.update(this.#resume.size > 0);
         await this.#pass(skipsPoll ? undefined : await this.#poll());
         failures = 0;
@@ -79,16 +81,26 @@ export class Relay {
         await stopping.sleep(backOff(++failures, LONGEST_PAUSE_MS));
       }
     }
-    // The next run or test may well have a new development cluster.
-    if (claimant && claimant < 0) await this.claim.release(pool);
+  }
+
+  /** It is repeated, because a pooler hides a restart of the database. Only the first check needs the broker. */
+  async #checkClaim(): Promise<void> {
+    const { pool, stopping } = this.source;
+    this.#cluster ??= await this.broker.cluster(stopping);
+    await this.claim.take(pool, this.#cluster, stopping, this.#setLevel());
+    // A statement that is refused each time would fill the server's log.
+    this.#checkAt = this.claim.isPossible ? performance.now() + CHECK_EVERY_MS : Infinity;
+  }
+
+  /** Returns what must come before a single statement. A serializable one can make the program's transactions fail. */
+  #setLevel(): string {
+    return this.#server?.isolation === "serializable" ? "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; " : "";
   }
 
   #poll(): Promise<string[]> {
     const { pool, table, stopping } = this.source;
-    // At that level, even a query can make the program's transactions fail.
-    const level = this.#server?.isolation === "serializable" ? "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; " : "";
     return withLoan(pool, stopping, ({ db }) => this.#floor.poll(table, async (query) =>
-      [await firstAnswer(pool, db.query(level + query), stopping)].flat().slice(-1)[0].rows));
+      [await firstAnswer(pool, db.query(this.#setLevel() + query), stopping)].flat().slice(-1)[0].rows));
   }
 
   /** Moves one batch of new rows, and then blocked rows if they are due. It then waits, unless more may be ready. */

@@ -7,6 +7,7 @@ import { OncemQError } from "./errors.js";
 import type { Attempt, Body, Transact } from "./service-attempt.js";
 import { framed } from "./service-framed.js";
 import { transactIn } from "./service-pg.js";
+import { checkUrl } from "./service-url.js";
 import { isClosed } from "./sql-errors.js";
 import { limited, SILENCE_MS } from "./sql-pool.js";
 import { type QueryFunction, queryOf, WAIT_FOR_DISK } from "./sql-query.js";
@@ -45,13 +46,8 @@ export function libraryOf(database: any, databaseUrl?: string): Library {
 }
 
 /** The pool needs no query_timeout, because the service limits each wait, and then closes the connection. */
-function withUrl(connectionString?: string): Library {
-  if (!/^postgres(ql)?:\/\//.test(String(connectionString))) {
-    throw new TypeError("the database's URL must begin with postgres://; with Prisma, give it as databaseUrl");
-  }
-  if (/^\w+:\/\/([^/?]*@)?[^/?@]*,[^/?@]*([/?]|$)/.test(String(connectionString))) {
-    throw new TypeError("the database's URL has several hosts, and pg takes one: use a name that follows the primary");
-  }
+function withUrl(url?: string): Library {
+  const connectionString = checkUrl(url);
   let pg;
   try { // bundlers accept a missing package only inside try
     pg = require("pg");

@@ -8,11 +8,15 @@ import { isClosed, sqlState } from "./sql-errors.js";
 import { borrow, firstAnswer, limited, type Loan, READ_ONLY, rollBack, SILENCE_MS } from "./sql-pool.js";
 import { queryOf, type Statement, WAIT_FOR_DISK } from "./sql-query.js";
 
-/** What the server does about a transaction that its client has given up. Only Linux is sure to check the socket. */
-const SERVER_LIMITS = `SELECT current_setting('statement_timeout') <> '0' AS has_timeout,
-  current_setting('idle_in_transaction_session_timeout') <> '0' AS has_idle_limit,
-  current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%' AS can_check,
-  pg_backend_pid() AS pid`;
+/**
+ * The server's own limits in ms, with 0 for none. They end a transaction that its client has given up. Only Linux is
+ * sure to check the socket.
+ */
+const SERVER_LIMITS = `SELECT name, setting, pg_backend_pid() AS pid FROM pg_settings
+  WHERE name IN ('idle_in_transaction_session_timeout', 'statement_timeout')
+  OR name = 'client_connection_check_interval' AND version() LIKE '%linux%'`;
+const MARGIN_MS = 5000;
+const CHECK_SOCKET_MS = 250;
 /** It makes the commit wait for the disk. It returns a row if that also waits for a standby, and would warn if not. */
 const BEFORE_COMMIT = `SELECT 1 WHERE CASE WHEN ${WAIT_FOR_DISK} THEN current_setting('synchronous_standby_names') > ''
   AND current_setting('synchronous_commit') IN ('on', 'remote_apply')
@@ -20,23 +24,28 @@ const BEFORE_COMMIT = `SELECT 1 WHERE CASE WHEN ${WAIT_FOR_DISK} THEN current_se
 /** A rollback may wait behind a statement that the program has given up. After this time, the connection is closed. */
 const ROLLBACK_MS = 1000;
 
+/** Returns those of the server's limits that a transaction with that timeout must lower, with their new values. */
+export function limitsToSet(server: Record<string, number>, timeout: number): [string, number][] {
+  return Object.entries(server).flatMap(([name, own]) => {
+    const ms = name === "client_connection_check_interval" ? CHECK_SOCKET_MS : Math.min(timeout + MARGIN_MS, LONGEST);
+    return own > 0 && own <= ms ? [] : [[name, ms]];
+  });
+}
+
 /** When an attempt ends early, this closes its connection, so nothing that the function does later can commit. */
 export function transactIn(pool: DatabasePool): Transact {
-  let server: Record<"has_timeout" | "has_idle_limit" | "can_check", boolean> | undefined;
+  let server: Record<string, number> | undefined;
   /** A pooler makes up its process IDs. With one of those, Knex could cancel another session's statement. */
   let hasTrueIds = false;
   // By default the server keeps the locks of a client that is cut off, or that leaves while a statement runs.
   const begin = async ({ db, batch }: Loan, { ended, opening, rules: { timeout, level } }: Attempt) => {
     if (!server) {
-      const [row] = (await limited(db.query(SERVER_LIMITS), SILENCE_MS, ended)).rows;
-      server = row;
-      hasTrueIds = row.pid === db.processID;
+      const { rows } = await limited(db.query(SERVER_LIMITS), SILENCE_MS, ended);
+      server = Object.fromEntries<number>(rows.map(({ name, setting }) => [name, Number(setting)]));
+      hasTrueIds = rows[0].pid === db.processID;
     }
     const script = [level ? `BEGIN ISOLATION LEVEL ${level}` : "BEGIN"];
-    if (!server?.has_timeout) script.push(`SET LOCAL statement_timeout = ${Math.min(timeout + 1000, LONGEST)}`);
-    const idleMs = Math.min(timeout + SILENCE_MS, LONGEST); // the function may block the event loop past its limit
-    if (!server?.has_idle_limit) script.push(`SET LOCAL idle_in_transaction_session_timeout = ${idleMs}`);
-    if (server?.can_check) script.push("SET LOCAL client_connection_check_interval = 500");
+    for (const [name, ms] of limitsToSet(server, timeout)) script.push(`SET LOCAL ${name} = ${ms}`);
     const first = batch.canShare ? opening?.() : undefined;
     if (first) for (const text of script) batch.hold(() => ({ text }));
     const { rows } = await firstAnswer(pool, batch.run(first?.text ?? script.join("; "), first?.values), ended);

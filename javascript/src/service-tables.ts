@@ -49,6 +49,7 @@ export class Tables {
     this.#usesSchema = this.#names.some((name) => name.startsWith(`${SCHEMA}.`));
     this.outbox = new Outbox({ table: this.#names[1], tracing: options.tracing });
     this.inbox(""); // it checks the table's name
+    this.outbox.claim.fallBackOn(this.#names[0]);
   }
 
   inbox(consumer: string): Inbox {

@@ -18,6 +18,8 @@ import { limited } from "./sql-pool.js";
 import type { Work } from "./transaction.js";
 import type { Handler } from "./worker.js";
 
+export const TIMEOUT_MS = 30_000;
+export const STOP_GRACE_MS = 8000;
 const RESTART_MS = 5000;
 const HEALTH_MS = 5000;
 const HOUR_MS = 3_600_000;
@@ -97,8 +99,8 @@ export class Service<Db extends string | object = string> {
    * This connects to nothing, and throws TypeError or RangeError for a bad argument.
    */
   constructor(name: string, urls: string | readonly string[], database: Db, options: ServiceOptions = {}) {
-    const { timeout = 30_000, stopGrace = 8000, isolation, relay = true, cleanAfter, databaseUrl, ...rest } = options;
-    const { createTables = true, inboxTable, outboxTable, ...forClient } = rest;
+    const { timeout = TIMEOUT_MS, stopGrace = STOP_GRACE_MS, isolation, relay = true, cleanAfter, ...rest } = options;
+    const { databaseUrl, createTables = true, inboxTable, outboxTable, ...forClient } = rest;
     if (typeof name !== "string" || !name) throw new TypeError("a service needs a name");
     checkPositive({ timeout, stopGrace, cleanAfter });
     this.#name = name;
@@ -223,7 +225,7 @@ export class Service<Db extends string | object = string> {
   /**
    * Prepares the tables, and starts the handlers and the relay even without a broker. Later errors go to onError.
    * It throws if the database is not usable within 30 s, if the program's pool is too small, or if the outbox serves
-   * another cluster.
+   * another cluster. On a copy of another cluster's database, it takes an empty outbox after a wait of 3 s.
    */
   async start(): Promise<void> {
     const { relay, cleanAfter } = this.#options;

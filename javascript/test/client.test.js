@@ -52,8 +52,8 @@ test("a value or option that would be lost is refused", async (t) => {
     new TypedNumber("byte", 128),
   ]) await assert.rejects(client.send(queue, body), /TypeError|RangeError/);
   for (const options of [
-    { duplicateID: "a" }, { duplicateId: 1 }, { ttl: 0 }, { delay: NaN }, { priority: 10 }, { timeout: "1" }, { id: -1 },
-    { properties: { a: [] } }, { properties: new Map() },
+    { duplicateID: "a" }, { duplicateId: 1 }, { ttl: 0 }, { delay: NaN }, { priority: 10 }, { timeout: "1" },
+    { id: -1 }, { properties: { a: [] } }, { properties: new Map() },
   ]) await assert.rejects(client.send(queue, "x", Object(options)), /TypeError|RangeError/);
   await assert.rejects(client.send("/queue/$oncemq.outcome", "x"), TypeError);
   assert.deepEqual(await bodies(client, queue), []);

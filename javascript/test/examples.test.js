@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { test } from "node:test";
+import { Inbox, Outbox, Service } from "oncemq";
 
 const internal = createRequire(createRequire(import.meta.url).resolve("oncemq"));
 
 /** @param {string} file */
 function examples(file) {
   const all = JSON.parse(readFileSync(`${process.env.EXAMPLES}/${file}`, "utf8"));
-  assert.ok(all.length > 0);
+  assert.ok(Object.keys(all).length > 0);
   return all;
 }
 
@@ -45,4 +46,32 @@ test("an error of PostgreSQL counts as in the examples, also if it is wrapped", 
       assert.equal(isTransient(error), !counts, name);
     }
   }
+});
+
+test("the statements that create the tables are those of the examples", () => {
+  const words = (/** @type {string} */ statement) => statement.split(/\s+/);
+  for (const { of, database, table, statements } of examples("sql-ddl.json")) {
+    if (database !== "postgresql" || of === "commits") continue; // this package has no last resource
+    const options = table ? { table } : {};
+    const service = new Service("shop", "broker.invalid", "postgres://database.invalid");
+    const tables = Object({ inbox: new Inbox("c", options), outbox: new Outbox(options), service });
+    assert.deepEqual(tables[of].ddl().map(words), statements.map(words));
+  }
+});
+
+test("a service has the limits of the examples", () => {
+  const [{ limitsToSet }, claim] = [internal("./service-pg.js"), internal("./outbox-claim.js")];
+  const { transactions, times_ms, place } = examples("sql-limits.json");
+  for (const { name, limit_ms, server, sets } of transactions) {
+    assert.deepEqual(Object.fromEntries(limitsToSet(server, limit_ms)), sets, name);
+  }
+  assert.deepEqual(times_ms, {
+    transaction: internal("./service.js").TIMEOUT_MS,
+    stop_grace: internal("./service.js").STOP_GRACE_MS,
+    relay_silence: internal("./sql-pool.js").SILENCE_MS,
+    claim_check: claim.CHECK_EVERY_MS,
+    claim_broker_wait: claim.BROKER_WAIT_MS,
+    claim_owner_wait: claim.OWNER_WAIT_MS,
+  });
+  assert.equal(claim.HERE, place.postgresql);
 });

@@ -5,10 +5,60 @@ import { once } from "node:events";
 import { createRequire } from "node:module";
 import * as net from "node:net";
 import { test } from "node:test";
+import { inspect } from "node:util";
 import { Inbox, Outbox, Service } from "oncemq";
 import pg from "pg";
 import { cli, site } from "./nodes.js";
 import { gate, setUp, until } from "./services.js";
+
+test("a URL is used as it was meant, or refused without showing its password", () => {
+  const make = (/** @type {string} */ url) => new Service("shop", site.tcp, url);
+  const passwords = ["hidden/x", "hidden#x", "12/hidden", "12#hidden", "12?hidden", "x@hidden/y"];
+  for (const [url, text] of [
+    ["jdbc:postgresql://a/db?password=hidden", 'not "jdbc:postgresql:"'],
+    ["'postgres://me:hidden@a/db'", `not "'postgres:"`],
+    ["me:hidden@a/db", "must begin with postgres://"],
+    ["postgres://a/db?schema=hidden", "option schema"],
+    ["postgres://a/db?dbname=hidden", "option dbname"],
+    ...passwords.map((password) => [`postgres://me:${password}@a/db`, "percent-encode"]),
+  ]) assert.throws(() => make(url), (error) => `${error}`.includes(text) && !inspect(error).includes("hidden"), url);
+  for (const rest of ["me:p@ss@a/db?schema=public", "me@/db?host=/run/pg", "a/d@b?user=me@x", "[::1]:5/db\n", ""]) {
+    assert.ok(make(`postgres://${rest}`));
+  }
+});
+
+test("a transaction lowers only the server's longer limits", async (t) => {
+  const { name, url, admin, another } = await setUp(t);
+  await admin.query(`ALTER DATABASE ${name} SET idle_in_transaction_session_timeout = '1d';
+    ALTER DATABASE ${name} SET statement_timeout = '2min'`);
+  const { rows } = await another({ timeout: 595_000 }, url).transaction((/** @type {any} */ db) => db.query(`SELECT
+    current_setting('idle_in_transaction_session_timeout') AS idle, current_setting('statement_timeout') AS one`));
+  assert.deepEqual(rows, [{ idle: "10min", one: "2min" }]);
+});
+
+for (const [cure, sent] of /** @type {const} */ ([["drop", ["new"]], ["send", ["old", "new"]]])) {
+  test(`a copy with unsent messages is refused, with one statement to ${cure} them`, async (t) => {
+    const { service, name, admin, errors, count, another, place, next } = await setUp(t);
+    await place(name, "old");
+    await admin.query("INSERT INTO oncemq.inbox VALUES ('#outbox', 'outbox', 42), ('#outbox', 'outbox@42', 1)");
+    await service.start().catch((error) => errors.push(String(error))); // on a busy machine, only its relay finds out
+    await until(() => errors.some((each) => each.includes("may also be the original")));
+    const [, statement] = new RegExp(`To ${cure} .* run: (.*)`).exec(errors.join("\n")) ?? assert.fail();
+    await admin.query(statement);
+    const second = another();
+    await second.start();
+    await until(async () => await count("oncemq.inbox WHERE id = 'outbox'") === 0);
+    await second.transaction((db) => second.send(db, name, "new"));
+    for (const body of sent) assert.equal(JSON.parse(`${(await next(name)).body}`), body);
+  });
+}
+
+test("a handler's own missing column is the database's problem, and not the inbox's", async (t) => {
+  const { service, run } = await setUp(t);
+  service.handle("orders", (tx) => run(tx, "SELECT missing FROM bookings"));
+  const { outcome, error } = await service.deliver("orders", 1);
+  assert.equal(`${outcome}: ${error}`, 'retry: RetryLater: the database: column "missing" does not exist');
+});
 
 test("bad arguments are refused at once", () => {
   const url = "postgres://database.invalid/shop";

@@ -1,13 +1,19 @@
 """The examples that the clients of all languages share."""
 
+import inspect
 import json
 import pathlib
 import sqlite3
 import unittest
 
 from oncemq._identity import Onward, Place, Sending, decide
+from oncemq.sql import Inbox, Outbox, Service, _outbox_claim
 from oncemq.sql._body_hash import body_hash
 from oncemq.sql._classify import is_transient
+from oncemq.sql._database import Dialect
+from oncemq.sql._service_limits import limits_to_set
+from oncemq.sql._service_tables import Tables
+from oncemq.sql._silence import SILENCE
 
 # The classes of a driver whose package nobody knows.
 OperationalError = type("OperationalError", (type("DatabaseError", (type("Error", (Exception,), {}),), {}),), {})
@@ -40,6 +46,34 @@ class Examples(unittest.TestCase):
         for example in self.read("body-hashes.json"):
             for sections in example["messages"]:
                 self.assertEqual(body_hash(bytes.fromhex(sections)), example["hash"], example["name"])
+
+    def test_statements_that_create_the_tables(self):
+        for example in self.read("sql-ddl.json"):
+            table, database = example["table"] or None, example["database"]
+            tables = {
+                "inbox": Inbox("c", table=table),
+                "outbox": Outbox(table=table),
+                "service": Tables({"inbox": None, "outbox": None}, False, False, False, Dialect.named(database)),
+            }
+            if example["of"] != "commits":  # Python has no last resource
+                got, want = tables[example["of"]].ddl(database), example["statements"]
+                self.assertEqual([each.split() for each in got], [each.split() for each in want])
+
+    def test_limits_of_a_service(self):
+        limits, defaults = self.read("sql-limits.json"), inspect.signature(Service).parameters
+        for example in limits["transactions"]:
+            got = limits_to_set(example["server"], example["limit_ms"] / 1000)
+            self.assertEqual(got, example["sets"], example["name"])
+        seconds = {
+            "transaction": defaults["timeout"].default,
+            "stop_grace": defaults["stop_grace"].default,
+            "relay_silence": SILENCE,
+            "claim_check": _outbox_claim.CHECK_EVERY,
+            "claim_broker_wait": _outbox_claim.BROKER_WAIT,
+            "claim_owner_wait": _outbox_claim.OWNER_WAIT,
+        }
+        self.assertEqual({name: each * 1000 for name, each in seconds.items()}, limits["times_ms"])
+        self.assertEqual({Dialect.named(name): each for name, each in limits["place"].items()}, _outbox_claim.HERE)
 
     def test_sql_errors_that_count_a_failure(self):
         for example in self.read("sql-errors.json"):

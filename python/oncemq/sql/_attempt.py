@@ -11,6 +11,7 @@ from .._pool import log
 from ._classify import excuse, has_sqlstate, is_forbidden, is_mysql_rollback, is_oversized, is_transient
 from ._connections import is_closed, transaction
 from ._database import Asyncpg, Database, Dialect, Django, NoTransaction, SQLAlchemy
+from ._durability import make_durable
 from ._hooks.asyncpg import follow_asyncpg
 from ._hooks.drivers import follow_driver, postpone_close
 from ._hooks.frameworks import follow_django, follow_sqlalchemy, keep_session
@@ -48,9 +49,12 @@ class Attempt:
         """Return whether the message was new. Raises Reject, RetryLater, Fatal, or the error of the work."""
         with Hooks() as lasting:
             try:
-                async with borrow() as database, transaction(database):
-                    keep_session(lasting, database)
-                    return await self._transact(database)
+                async with borrow() as database:
+                    if not self._entry.table.accepts_crash_loss:
+                        await make_durable(database)
+                    async with transaction(database):
+                        keep_session(lasting, database)
+                        return await self._transact(database)
             except Exception as error:
                 # MySQL's counters take a temporary table for a commit, so its own word counts for more.
                 if self.watch.fate is Fate.ESCAPED and not is_mysql_rollback(error):

@@ -34,11 +34,12 @@ _COLUMNS = "consumer {key} NOT NULL, id {key} NOT NULL, handled_at BIGINT NOT NU
 _INDEX = "{index}_age ON {table} (consumer, handled_at)"
 
 
-def _definitions(table: Table, dialect: Dialect) -> dict[str, str]:
+def _definitions(table: Table, dialect: Dialect, is_mariadb: bool = False) -> dict[str, str]:
     create = "CREATE TABLE IF NOT EXISTS {table} (" + _COLUMNS
-    if dialect is Dialect.MYSQL:  # it would refuse the second of two workers that create an index
+    if dialect is Dialect.MYSQL and not is_mariadb:  # it would refuse the second of two workers that create an index
         return {"{base}": create + ", INDEX {index}_age (consumer, handled_at)) {engine}"}
-    plain = {"{base}": create + ")", "{index}_age": "CREATE INDEX IF NOT EXISTS " + _INDEX}
+    end = ") {engine}" if is_mariadb else ")"
+    plain = {"{base}": create + end, "{index}_age": "CREATE INDEX IF NOT EXISTS " + _INDEX}
     return table.shelter(dialect, plain.values()) or plain
 
 
@@ -76,7 +77,8 @@ class _Core:
         such as oncemq_public. Generated migrations leave both alone.
 
         accept_crash_loss allows a MySQL, MariaDB or SQLite database that confirms commits before they are on its disk.
-        A crash can then lose the work of consumed messages. Without it, such a database raises TypeError.
+        A crash can then lose the work of consumed messages. Without it, such a database raises TypeError. On SQLite,
+        handle and handler set PRAGMA synchronous = EXTRA instead, unless the connection is in a transaction already.
         """
         if not isinstance(consumer, str):
             raise TypeError(f"the consumer must be a name, not a {type(consumer).__name__}")
@@ -91,7 +93,8 @@ class _Core:
         database is "postgresql", "mariadb", "mysql" or "sqlite". Any other raises TypeError.
         """
         dialect = Dialect.named(database)
-        return [self._table.fill(dialect, template) for template in _definitions(self._table, dialect).values()]
+        templates = _definitions(self._table, dialect, database == "mariadb").values()
+        return [self._table.fill(dialect, template) for template in templates]
 
     async def _create_table(self, db: Any) -> None:
         database = adapt(db, self._awaited)

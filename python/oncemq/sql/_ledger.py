@@ -31,6 +31,7 @@ class Entry:
 
     def __init__(self, table: Table, consumer: str, message: Message, marks: bool) -> None:
         """marks says that the rows hold a marker until finish. Otherwise claim completes them."""
+        self.table = table
         self.id = _id_of(message)
         self.work_name = name_work(table.name, consumer, self.id, message)
         self.delivery = delivery_of(message)

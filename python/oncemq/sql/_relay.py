@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import itertools
+import math
 import time
 from collections.abc import AsyncIterator, Callable
 
@@ -14,7 +15,7 @@ from .._pool import log
 from ._classify import has_sqlstate
 from ._connections import Connections, transaction
 from ._database import Dialect, Statement
-from ._outbox_claim import Claim
+from ._outbox_claim import CHECK_EVERY, Claim
 from ._outbox_schema import OutboxTable
 from ._relay_floor import Floor
 from ._relay_report import Reporter
@@ -59,7 +60,8 @@ class Relay:
         self.on_error: Callable[[Exception], object] = bool  # it gets the errors that are logged
         self._table = table
         self._claim = claim
-        self._claimant: int | None = None  # the table's, once the relay may use that
+        self._cluster: int | None = None
+        self._check_at = 0.0  # when it next checks the claim
         self._client = client
         self._connections = connections
         self._poll = interval
@@ -83,14 +85,6 @@ class Relay:
 
     async def run(self) -> None:
         """Work until the client stops. Raises Fatal for a mistake in the program."""
-        try:
-            await self._work()
-        finally:
-            if (self._claimant or 0) < 0:  # the next run or test may well have a new development cluster
-                with contextlib.suppress(Exception):  # the next relay's error says what to do
-                    await self._claim.release(lambda: self._connections.use(1))
-
-    async def _work(self) -> None:
         stopped = Deadline(None, lambda: self._client.stopping)
         failures = 0
         while not stopped.passed():
@@ -101,6 +95,7 @@ class Relay:
             except Exception as error:
                 self._floor = Floor()
                 self._expects_rows = True
+                self._check_at = 0
                 if self._level_tries and has_sqlstate(error, _LEVEL_REFUSED):
                     self._level_tries -= 1
                     continue
@@ -134,11 +129,8 @@ class Relay:
                 f"the table {self._table.name} is missing, lacks columns, or may not be updated: "
                 "call create_table as its owner, and grant UPDATE to the relay's user"
             )
-        if self._claimant is None:
-            cluster = await self._client.connect(lambda: self._client.stopping)
-            claimant = await self._claim.claimant(lambda: self._connections.use(SILENCE), cluster)
-            self._claim.compare(claimant, cluster)
-            self._claimant = claimant
+        if time.monotonic() >= self._check_at:
+            await self._check_claim()
         if self._reporter.takes_turn(bool(self._resume)):
             async with self._transaction() as turn:
                 report = await self._reporter.read(turn.database)
@@ -155,6 +147,14 @@ class Relay:
         if self._expects_rows or self._flowing:
             return 0
         return min(self._poll, self._retry_at - time.monotonic()) if address or self._retried else self._poll
+
+    async def _check_claim(self) -> None:
+        """It is repeated, because a pooler hides a restart of the database. Only the first check needs the broker."""
+        if self._cluster is None:
+            self._cluster = await self._client.connect(lambda: self._client.stopping)
+        await self._claim.take(lambda: self._connections.use(SILENCE), self._cluster, self._client.pool.waiter)
+        # A statement that is refused each time would fill the server's log.
+        self._check_at = time.monotonic() + CHECK_EVERY if self._claim.is_possible else math.inf
 
     async def _move_new_rows(self) -> list[Row]:
         """Rest afterwards if commits come faster than small batches go, whose cost would slow the program down."""

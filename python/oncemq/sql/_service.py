@@ -26,6 +26,7 @@ from ._connections import Connections, close_connection
 from ._database import Dialect, adapt
 from ._ledger import consumer_keys
 from ._outbox import pairs
+from ._outbox_claim import BROKER_WAIT, OWNER_WAIT, OtherCluster
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
 from ._service_call import run_call
@@ -37,7 +38,6 @@ from ._service_work import Attempt, Handler, count_needed, current, divide, kind
 from ._silence import SILENCE
 
 _F = TypeVar("_F", bound=Callable[..., Any])
-_CLAIM_WAIT = 2  # seconds for which the start waits for the broker, to compare that with the outbox's claim
 _RESTART_PAUSE = 5  # seconds after which a part that has failed starts again
 
 
@@ -114,7 +114,7 @@ class _Core:
         self._wake_relay: Callable[[], object] = bool
         self._may_create = create_tables
         self._on_error = on_error
-        self._pool = Pool(database, self._awaited, timeout)
+        self._pool = Pool(database, self._awaited, timeout, accept_crash_loss)
         self._reserved = 2 if relay and self._pool.alias else 1  # with Django, the relay keeps its connection
         named = {"inbox": inbox_table, "outbox": outbox_table}
         self._tables_in = partial(Tables, named, self._awaited, tracing, accept_crash_loss)
@@ -329,15 +329,19 @@ class _Core:
 
     async def _check_cluster(self) -> None:
         """Raise if the outbox serves another cluster. Unless the broker answers at once, the relay checks later."""
-        deadline, claim = Deadline(_CLAIM_WAIT), self._tables.outbox._claim
+        deadline, claim = Deadline(BROKER_WAIT), self._tables.outbox._claim
+        borrow = partial(self._pool.lend, BROKER_WAIT)
 
-        async def ask() -> tuple[int, int]:
-            claimant = await claim.claimant(partial(self._pool.lend, _CLAIM_WAIT))
-            return claimant, claimant and await self._client.connect(deadline.passed)
+        async def ask() -> int:
+            return await self._client.connect(deadline.passed) if (await claim.read(borrow)).claimant > 0 else 0
 
-        for each in await self._pool.wait([self._pool.spawn(ask)], _CLAIM_WAIT):
-            if not each.exception():
-                claim.compare(*each.result())
+        for asked in await self._pool.wait([self._pool.spawn(ask)], BROKER_WAIT):
+            if asked.exception() or not asked.result():
+                return
+            take = partial(claim.take, borrow, asked.result(), self._client.pool.waiter)
+            for taken in await self._pool.wait([self._pool.spawn(take)], OWNER_WAIT + BROKER_WAIT):
+                if isinstance(taken.exception(), OtherCluster):
+                    raise Error(str(taken.exception()))
 
     async def _repeat(self, client: ClientCore, pause: float, routine: Callable[[], Awaitable[None]]) -> None:
         stopped = Deadline(None, lambda: client.stopping or self._is_stopping())

@@ -22,6 +22,13 @@ _TCP = {"connect_timeout": 10, "tcp_user_timeout": 30_000, "keepalives_idle": 10
 # A pooler may run each transaction on another server connection, which lacks the statements that have names.
 _UNNAMED = {"statement_cache_size": 0, "prepared_statement_cache_size": 0, "prepared_statement_name_func": str}
 _LIBPQ_URL = re.compile(r"postgres(?:ql)?(?:\+psycopg)?(://(?:[^@/]*@)?[^@?]*)(?:\?(.*))?")
+_SCHEME = re.compile(r"(postgres|postgresql|mysql|mariadb|sqlite)(\+\w+)?://")
+# After a raw @ in a password, the one that ends the password would be in the path or in an option's name.
+_STRAY_AT = re.compile(r"\w[\w+]*://[^:/]*:[^@]*@([^?=]*@.*[/:]|[^?]*\?[^=]*@)")
+_INVALID = (
+    "the database's URL is invalid: percent-encode special characters in its user and password, "
+    "such as %40 for @, %2F for / and %23 for #"
+)
 
 
 class _Idle(NamedTuple):
@@ -34,6 +41,8 @@ class OwnEngine:
     """Opens engines for one URL, and closes their idle connections. They wait for a free one for some seconds."""
 
     def __init__(self, text: str, awaited: bool, seconds: float, spawn: Callable[[Any], Any]) -> None:
+        text = text.strip()
+        _check(text)
         url, self._ports = _parse_as_libpq(text) or (_parse(text), {})
         self._options = {"max_overflow": 0, "pool_use_lifo": True, "pool_timeout": min(seconds, _LONGEST_WAIT)}
         self._size = int(url.normalized_query.get("pool_size", ["0"])[0])
@@ -98,6 +107,16 @@ class OwnEngine:
         self._closer = None
 
 
+def _check(text: str) -> None:
+    """Raise ValueError, with no part of the text but its scheme."""
+    if not _SCHEME.match(text):
+        given = re.match(r"""["']?[A-Za-z][A-Za-z0-9+.:-]*:(?=//)""", text)
+        wanted = "the database's URL must begin with postgres://, mysql://, mariadb:// or sqlite://"
+        raise ValueError(f'{wanted}, not "{given[0]}"' if given else wanted)
+    if _STRAY_AT.match(text):
+        raise ValueError(_INVALID)
+
+
 def _parse_as_libpq(text: str) -> tuple[sqlalchemy.URL, dict[str, Any]] | None:
     """Return the URL, and a list of ports apart from it. SQLAlchemy misreads several hosts, and an @ in the query."""
     if not (found := _LIBPQ_URL.fullmatch(text)):
@@ -122,7 +141,11 @@ def _parse_as_libpq(text: str) -> tuple[sqlalchemy.URL, dict[str, Any]] | None:
 
 
 def _parse(text: str) -> sqlalchemy.URL:
-    url = sqlalchemy.make_url(text)
+    url = None
+    with contextlib.suppress(ValueError, sqlalchemy.exc.ArgumentError):  # their texts may hold the password
+        url = sqlalchemy.make_url(text)
+    if url is None or "@" in (url.host or ""):
+        raise ValueError(_INVALID)
     if url.get_backend_name() == "sqlite" and url.database in (None, "", ":memory:"):
         raise ValueError("each connection would have a database of its own: name a file, as in sqlite:///shop.db")
     return url.set(drivername="postgresql+psycopg") if url.drivername in ("postgres", "postgresql") else url

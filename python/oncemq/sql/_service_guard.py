@@ -17,7 +17,7 @@ from .._pool import log
 from .._waiting import block
 from ._classify import has_sqlstate, is_transient
 from ._connections import close_connection, transaction
-from ._database import Database, Dialect, SQLAlchemy, Statement, resolved
+from ._database import Database, Dialect, SQLAlchemy, resolved
 from ._hooks.methods import Hooks
 from ._libpq import can_commit
 from ._service_django import write_off
@@ -225,8 +225,7 @@ async def guarded(pool: Pool, seconds: float, level: str | None = None, first: s
     for tried in itertools.count(1):
         guard, has_begun = None, False
         try:
-            async with pool.lend(seconds) as database:
-                database.opening = pool.opening(level, seconds) + [Statement(first, [])] * bool(first)
+            async with pool.lend(seconds) as database, pool.opening(database, level, seconds, first):
                 guard = Guard(pool, database, await database.driver(), seconds)
                 async with guard.watching(), transaction(database):
                     has_begun = True

@@ -16,37 +16,26 @@ from .._waiting import block
 from ._classify import is_transient
 from ._connections import close_connection, is_closed
 from ._database import Database, Dialect, Statement, adapt
+from ._durability import make_durable, make_durable_at_checkout
+from ._service_limits import limiting, read_limits, restore_at_reset
 from ._service_statements import report_statements
 
 READ_COMMITTED = "READ COMMITTED"
 _LEVELS = ("SERIALIZABLE", "REPEATABLE READ", READ_COMMITTED, "READ UNCOMMITTED")
 
-# Without one of these settings, PostgreSQL does not notice a closed socket while a statement waits, and keeps the
-# transaction's locks. Only the first is no query, after which the program could not choose an isolation level.
-_CHECK_SOCKET = "SET LOCAL client_connection_check_interval = 250"
-_LIMIT_STATEMENTS = (
-    "SELECT set_config('statement_timeout', '{}', true) WHERE current_setting('statement_timeout') = '0'"
-)
-_CAN_CHECK_SOCKET = """SELECT 1 WHERE position('linux' IN version()) > 0
-    AND current_setting('client_connection_check_interval', true) > ''"""
-# The server may never learn that the service has given a connection up, and would then keep that session's locks.
-_LIMIT_IDLE = "SET LOCAL idle_in_transaction_session_timeout = {}"
-_LACKS_IDLE_LIMIT = "SELECT 1 WHERE current_setting('idle_in_transaction_session_timeout') = '0'"
-_LONGEST_LIMIT = 2**31 - 1  # ms
-
 
 class Pool:
     """An engine of SQLAlchemy, or a database of Django."""
 
-    def __init__(self, database: Any, awaited: bool, seconds: float) -> None:
+    def __init__(self, database: Any, awaited: bool, seconds: float, accept_crash_loss: bool) -> None:
         """seconds is the time limit of the work."""
         self.awaited = awaited
         self.alias = database.alias if hasattr(database, "in_atomic_block") and not awaited else None
         self._own = None  # for a URL
         self._process = os.getpid()
         self._front = threading.Lock()  # of the line for a full pool
-        self._checks_socket = False
-        self._limits_idle = False
+        self._limits: dict[str, int] = {}
+        self._accepts_crash_loss = accept_crash_loss
         if not self.alias:
             _check_sqlalchemy()
             if isinstance(database, str):
@@ -60,7 +49,7 @@ class Pool:
             if not hasattr(self._engine, "dispose") or hasattr(self._engine, "sync_engine") != awaited:
                 others = "or an AsyncEngine" if awaited else "django.db.connection, or a blocking Engine"
                 raise TypeError(f"the database must be a URL, {others} or its {maker.__name__}")
-            report_statements(self._engine)
+            self._listen()
         self.dialect = Dialect.named(database.vendor if self.alias else self._engine.dialect.name)
         self.own_level = READ_COMMITTED if self.dialect is Dialect.POSTGRES else None
         """That of the service's own transactions, whose snapshot must not be older than their wait for a lock."""
@@ -70,7 +59,16 @@ class Pool:
         if self._own:
             self._engine = self._own.open(needed, seconds)
             self._sessions.configure(bind=self._engine)
-            report_statements(self._engine)
+            self._listen()
+
+    def _listen(self) -> None:
+        engine, event = getattr(self._engine, "sync_engine", self._engine), import_module("sqlalchemy.event")
+        report_statements(engine)
+        dialect = Dialect.named(engine.dialect.name)
+        if dialect is Dialect.MYSQL:
+            event.listen(engine, "reset", restore_at_reset)
+        elif dialect is Dialect.SQLITE and not self._accepts_crash_loss:
+            event.listen(engine, "checkout", make_durable_at_checkout)
 
     def connect(self) -> Any:
         """Return a new session, or Django's connection for this thread."""
@@ -95,6 +93,8 @@ class Pool:
         closes = database.pooled
         try:
             await self._take(database, seconds)
+            if self.alias and not self._accepts_crash_loss:
+                await make_durable(database)
             yield database
         except Exception as error:
             closes = closes or (is_transient(error) and not database.db.in_atomic_block)
@@ -141,23 +141,21 @@ class Pool:
 
     async def examine(self, database: Database) -> None:
         """Find out what the server can do for opening."""
-        if self.dialect is Dialect.POSTGRES:
-            self._checks_socket = bool((await database.execute(_CAN_CHECK_SOCKET)).rows)
-            self._limits_idle = bool((await database.execute(_LACKS_IDLE_LIMIT)).rows)
+        self._limits = self._limits or await read_limits(database)  # a later transaction has set its own
 
     def is_in_atomic_block(self) -> bool:
         """Return whether Django has a transaction open in this thread, as its TestCase does."""
         return bool(self.alias and self.connect().in_atomic_block)
 
-    def opening(self, level: str | None, seconds: float) -> list[Statement]:
-        """Return the first statements of a transaction with that isolation level and time limit."""
+    def opening(
+        self, database: Database, level: str | None, seconds: float, first: str = ""
+    ) -> contextlib.AbstractAsyncContextManager[None]:
+        """Give the block's transaction an isolation level, the server's time limits, and a first statement."""
         texts = [set_level(level)] if level and self.dialect is not Dialect.SQLITE else []  # which is serializable
-        if self.dialect is Dialect.POSTGRES:
-            ms = int(min((seconds + 1) * 1000, _LONGEST_LIMIT))
-            texts.append(_CHECK_SOCKET if self._checks_socket else _LIMIT_STATEMENTS.format(ms))
-        if self._limits_idle and not self.is_in_atomic_block():  # the setting would outlast our block
-            texts.append(_LIMIT_IDLE.format(int(min((seconds + 5) * 1000, _LONGEST_LIMIT))))
-        return [Statement(each, []) for each in texts]
+        database.opening = [Statement(each, []) for each in [*texts, first] if each]
+        if self.is_in_atomic_block():  # the limits would outlast our block
+            return contextlib.nullcontext()
+        return limiting(database, self._limits, seconds)
 
     def renew_others(self) -> None:
         """Do for this thread's other databases what Django does after a request."""

@@ -11,10 +11,9 @@ _listeners: dict[object, Listener] = {}  # by SQLAlchemy's Connection
 
 
 def report_statements(engine: Any) -> None:
-    """Prepare an engine for listening. Only an engine has an event for a statement that fails."""
+    """Prepare a blocking engine for listening. Only an engine has an event for a statement that fails."""
     from sqlalchemy import event
 
-    engine = getattr(engine, "sync_engine", engine)
     for name, function in ("before_cursor_execute", _begin), ("after_cursor_execute", _end), ("handle_error", _fail):
         if not event.contains(engine, name, function):
             event.listen(engine, name, function)

@@ -7,6 +7,7 @@ from .._errors import Error
 from ._database import Database, Dialect
 from ._inbox import AsyncInbox, Inbox
 from ._outbox import AsyncOutbox, Outbox
+from ._outbox_claim import Claim
 
 _CREATE_SCHEMA = "CREATE SCHEMA IF NOT EXISTS oncemq"  # generated migrations look only at the default schema
 _COLUMNS = {"inbox": ("consumer", "id", "handled_at"), "outbox": ("seq", "order_key", "message")}
@@ -37,6 +38,7 @@ class Tables:
             table=self._names["outbox"], notify=False, tracing=tracing, accept_crash_loss=accept_crash_loss
         )
         self._inbox = self.inbox("")
+        self.outbox._claim = Claim(self.outbox._table, self._inbox._table)
         self._unnamed = [kind for kind in named if not named[kind] and dialect is Dialect.POSTGRES]
         self._has_schema = dialect is Dialect.POSTGRES and any(each.startswith(prefix) for each in self._names.values())
 
@@ -63,7 +65,7 @@ class Tables:
         if database.dialect is Dialect.SQLITE:
             with contextlib.suppress(Exception):  # without the lock, it can still find that nothing is missing
                 await database.execute(_LOCK_SQLITE)
-        await self.outbox._table.check(database)
+        await self.outbox._table.check_server(database)
         missing = await self._missing(database)
         for kind in (each for each in missing if each in self._unnamed):
             others = (await database.execute(_FIND_OTHER, *_COLUMNS[kind], self._names[kind])).rows

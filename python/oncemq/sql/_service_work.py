@@ -117,9 +117,8 @@ class Handler(NamedTuple):
         @contextlib.asynccontextmanager
         async def begin() -> AsyncIterator[Database]:
             nonlocal database
-            async with borrow() as database:
+            async with borrow() as database, self.pool.opening(database, self.level, self.timeout):
                 database.is_direct = True
-                database.opening = self.pool.opening(self.level, self.timeout)
                 yield database
 
         async def work(db: Any, _: Message) -> object:

@@ -64,6 +64,7 @@ class Table:
     def __init__(self, name: str | None, default: str, accept_crash_loss: bool) -> None:
         """Raises ValueError for a name that would need quotes, or that leaves no space for a suffix."""
         self._is_named = name is not None
+        self.accepts_crash_loss = accept_crash_loss
         self._is_checked = accept_crash_loss
         name = default if name is None else name
         if not re.fullmatch(r"([a-z_][a-z0-9_]*\.)?[a-z_][a-z0-9_]{0,49}", name):
@@ -91,10 +92,15 @@ class Table:
         return {"{base}": _SHELTER.replace("{statements}", ";\n".join(templates))}
 
     async def check(self, database: Database) -> None:
-        """Raise Fatal if a crash can undo the database's commits. It asks until the check has passed once."""
+        """Raise Fatal if a crash can undo the database's commits. It asks a server until that has passed once."""
         if not self._is_checked:
             await check_durable(database)
-            self._is_checked = True
+            self._is_checked = database.dialect is not Dialect.SQLITE  # there, each connection has its own setting
+
+    async def check_server(self, database: Database) -> None:
+        """Do check unless the database is SQLite, whose setting counts only on the connection that does the work."""
+        if database.dialect is not Dialect.SQLITE:
+            await self.check(database)
 
     def fill(self, dialect: Dialect, template: str) -> str:
         """Return the statement of a template."""
@@ -115,7 +121,7 @@ class Table:
 
         It asks the catalogue first, because IF NOT EXISTS still needs a permission, and waits for a table lock.
         """
-        await self.check(database)
+        await self.check_server(database)
         for name, definition in definitions.items():
             if database.dialect is Dialect.POSTGRES and not await self._exists(database, name):
                 # PostgreSQL refuses the second of two concurrent CREATEs.

@@ -123,3 +123,13 @@ async def test_the_limit_does_not_end_a_commit(shop):
     async with entered(service):
         await shop.until(lambda: shop.count("done") or shop.reported("waited for the database"))
     assert shop.count("done") == 1 and not shop.reported("waited for the database")
+
+
+@on("url django", long=["async-url"])
+async def test_a_transaction_lowers_only_the_servers_longer_limits(shop):
+    shop.own.execute(f"""ALTER DATABASE {shop.name} SET idle_in_transaction_session_timeout = '1d';
+        ALTER DATABASE {shop.name} SET statement_timeout = '5min'""")
+    async with entered(shop.service(timeout=PATIENCE).transaction()) as db:
+        await shop.run(db, "INSERT INTO done SELECT CAST(setting AS int) FROM pg_settings WHERE name IN "
+                       "('idle_in_transaction_session_timeout', 'statement_timeout') ORDER BY name")
+    assert shop.own.execute("TABLE done").fetchall() == [(605_000,), (300_000,)]

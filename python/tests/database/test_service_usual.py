@@ -67,6 +67,9 @@ async def test_its_url_can_have_several_hosts_and_a_size(shop):
         ("a:1/db?user=me@x", "host=a port=1 dbname=db user=me@x"),
         ("[::1]:1,[::2],c/db", "host=::1,::2,c port=1,,"),
         ("a,b/db?port=7&ssl=true", "host=a,b port=7 sslmode=require"),
+        ("u:p#q@a/db\n", "user=u password=p#q host=a dbname=db"),
+        ("u:p@a/d@b", "password=p host=a dbname=d@b"),
+        ("u@a:1/db?application_name=me@x&options=you@y", "user=u host=a application_name=me@x options=you@y"),
         ("a:1/db?host=b,c", "host=b,c port=1"),
         ("%2Frun%2Fpg:7/a%20b", "host=/run/pg port=7 dbname='a b'"),
         ("/db?hostaddr=::1,::2&port=1,2&pool_size=3", "hostaddr=::1,::2 port=1,2"),
@@ -90,6 +93,23 @@ def test_the_driver_gets_what_a_url_says(text, wanted, monkeypatch):
         oncemq.sql.Service("shop", NO_BROKER, "postgres://" + text).start()
     wanted = psycopg.conninfo.conninfo_to_dict(wanted)
     assert {name: given.get(name) for name in wanted} == wanted and "pool_size" not in given
+
+
+@pytest.mark.parametrize(
+    "text, wanted",
+    [
+        ("jdbc:postgresql://a/db?password=hidden", 'not "jdbc:postgresql:"'),
+        ("'postgres://u:hidden@a/db'", "not \"'postgres:\""),
+        ("redis://u:hidden@a", 'not "redis:"'),
+        ("u:hidden@a/db", "must begin with postgres://"),
+        *((f"postgres://u:hidden@{tail}@a/db", "percent-encode") for tail in ("hidden", "x:hidden", "hidden/x", "x?y")),
+        ("mysql+pymysql://u:x@hidden@a:3306/db", "percent-encode"),
+    ],
+)
+def test_a_url_is_refused_without_showing_its_password(text, wanted):
+    with pytest.raises(ValueError, match=wanted) as caught:
+        oncemq.sql.Service("shop", NO_BROKER, text)
+    assert "hidden" not in str(caught.value) and caught.value.__context__ is None
 
 
 @pytest.mark.parametrize("journal", ["wal", "delete"])

@@ -1,10 +1,12 @@
 """The inbox and the outbox."""
 
 import asyncio
+import contextlib
 import sqlite3
 from datetime import UTC, datetime, timedelta
 from unittest import mock
 
+import django.db
 import nodes
 import oncemq.sql
 import pytest
@@ -165,25 +167,43 @@ def test_printed_ddl_makes_tables_that_work(site, client, pool):
     assert bodies(take(client, site.queue, 1)) == ["x"]
 
 
-@on("sqlite")
-def test_database_that_confirms_too_early_is_refused(site, tmp_path):
-    engine = sqlalchemy.create_engine(f"sqlite:///{tmp_path}/db")
+@pytest.mark.parametrize("accept_crash_loss, level", [(False, 3), (True, 0)])
+@pytest.mark.parametrize("way", ["inbox", "service", "service with a listener that begins", "django"])
+def test_own_transaction_on_sqlite_waits_for_the_disk(way, accept_crash_loss, level, tmp_path):
+    engine, options = sqlalchemy.create_engine(f"sqlite:///{tmp_path}/db"), {"accept_crash_loss": accept_crash_loss}
     sqlalchemy.event.listen(engine, "connect", lambda driver, _: driver.execute("PRAGMA synchronous = OFF"))
+    if way.endswith("begins"):
+        sqlalchemy.event.listen(engine, "begin", lambda db: db.exec_driver_sql("BEGIN"))
+    levels = []
+    if way == "inbox":
+        with engine.connect() as db:
+            inbox = Inbox("c", **options)
+            inbox.create_table(db)
+            inbox.handle(db, ONE, lambda db, _: levels.append(db.exec_driver_sql("PRAGMA synchronous").scalar()))
+    elif way == "django":
+        with contextlib.closing(django.db.connections["sqlite"]) as connection:
+            connection.cursor().execute("PRAGMA synchronous = OFF")
+            with oncemq.sql.Service("shop", "amqp://broker.invalid", connection, **options).transaction() as db:
+                levels += db.cursor().execute("PRAGMA synchronous").fetchone()
+    else:
+        with oncemq.sql.Service("shop", "amqp://broker.invalid", engine, **options).transaction() as db:
+            levels.append(db.scalar(sqlalchemy.text("PRAGMA synchronous")))
+    assert levels == [level]
 
-    def in_service(**options):
-        with oncemq.sql.Service("shop", "amqp://127.0.0.1:1", engine, **options).transaction():
-            pass
 
-    with engine.connect() as db:
-        for start in (
-            lambda **options: Inbox("c", **options).create_table(db),
-            lambda **options: Outbox(**options).create_table(db),
-            lambda **options: Inbox("c", **options).handle(db, ONE, lambda *_: None),
-            in_service,
-        ):
-            with pytest.raises(TypeError, match="PRAGMA synchronous.*accept_crash_loss"):
-                start()
-            start(accept_crash_loss=True)
+def test_callers_transaction_on_sqlite_is_checked_on_each_connection(tmp_path):
+    safe, unsafe = sqlite3.connect(tmp_path / "db"), sqlite3.connect(tmp_path / "db")
+    unsafe.execute("PRAGMA synchronous = OFF")
+    inbox, outbox = Inbox("c"), Outbox()
+    for each in inbox, outbox:
+        each.create_table(unsafe)
+    for call in lambda db: outbox.add(db, "receipts", "paid"), lambda db: inbox.record(db, ONE):
+        with safe:
+            call(safe)
+        with pytest.raises(TypeError, match="PRAGMA synchronous = EXTRA.*accept_crash_loss"):
+            call(unsafe)
+    Outbox(accept_crash_loss=True).add(unsafe, "receipts", "paid")
+    assert outbox.status(unsafe).rows == 2
 
 
 def test_check_of_sqlite_takes_no_lock_and_allows_a_database_in_memory(tmp_path):

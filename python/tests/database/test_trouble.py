@@ -2,6 +2,7 @@
 
 import contextlib
 
+import oncemq.sql
 import pytest
 import sqlalchemy.orm
 import sqlalchemy.pool
@@ -94,6 +95,23 @@ def test_relay_leaves_no_setting_on_a_pooled_connection(site, client, pool):
     before = settings()
     relay_one(site, client, pool, engine.begin)
     assert settings() == before
+    engine.dispose()
+
+
+@on("mariadb-session", "mysql-session", "mariadb-django", "mysql-django")
+@pytest.mark.parametrize("fails", [False, True])
+def test_service_shortens_the_wait_timeout_only_for_its_transaction(site, fails):
+    engine = sqlalchemy.create_engine(site.engine.url, pool_size=1, max_overflow=0)
+    service = oncemq.sql.Service("shop", "amqp://broker.invalid", site.db if site.api == "django" else engine)
+    note = "INSERT INTO done VALUES (@@wait_timeout)"
+    with service.transaction() as db:
+        site.run(db, note)
+    with contextlib.suppress(KeyError), service.transaction():
+        if fails:
+            raise KeyError
+    with site.transaction() if site.api == "django" else engine.begin() as db:
+        site.run(db, note)
+    assert site.done() == [35, *site.ask("SELECT @@global.wait_timeout")]
     engine.dispose()
 
 

@@ -162,7 +162,7 @@ async def answer(line):
     try:
         result, error = await obey(**command), ""
     except Exception as caught:
-        result, error = {}, repr(caught)
+        result, error = {}, f"{type(caught).__name__}: {caught}"
     if pool.startswith("django"):
         database.close()  # as after a request
     say(id=id, error=error, result=result)
