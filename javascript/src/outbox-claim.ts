@@ -6,7 +6,7 @@ import { Deadline } from "./deadline.js";
 import { OncemQError, RetryLater } from "./errors.js";
 import type { Pool } from "./pool.js";
 import { sqlState } from "./sql-errors.js";
-import { firstAnswer, withLoan } from "./sql-pool.js";
+import { firstAnswer, SILENCE_MS, withLoan } from "./sql-pool.js";
 
 /** The time between a relay's checks. */
 export const CHECK_EVERY_MS = 1000;
@@ -63,7 +63,7 @@ export class Claim {
     try {
       const cluster = await new Deadline(BROKER_WAIT_MS).during(async (until) =>
         (await this.#read(runner(pool, until))).claimant > 0 ? broker.cluster(until) : 0);
-      await new Deadline(OWNER_WAIT_MS + BROKER_WAIT_MS).during((until) => this.take(pool, cluster, until));
+      await new Deadline(SILENCE_MS).during((until) => this.take(pool, cluster, until));
     } catch {
       if (this.#refusal) throw new OncemQError(this.#refusal);
     }
@@ -89,6 +89,9 @@ export class Claim {
       if (rows.length > 0) return this.#copyText();
       await until.sleep(OWNER_WAIT_MS);
       if (until.passed) throw until.reason;
+      // It waits for a renewal whose commit has begun.
+      await write(`UPDATE ${inbox} SET handled_at = handled_at
+        WHERE consumer = '#outbox' AND id = '${id}@${state.claimant}'`);
       const later = await this.#read(run);
       if (later.claimant === state.claimant && later.place === state.place) await free(state);
       state = await this.#read(run);

@@ -36,6 +36,7 @@ WHERE c.consumer = '#outbox' AND c.id = '{id}'"""
 _COUNT = "SELECT count(*) FROM (SELECT 1 AS one FROM {outbox} LIMIT 1) AS sample"
 _INSERT = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES ('#outbox', '{id}%s', %d) {if_new}"
 _MOVE = "UPDATE {table} SET handled_at = %d WHERE consumer = '#outbox' AND id = '{id}@%d'"
+_TOUCH = "UPDATE {table} SET handled_at = handled_at WHERE consumer = '#outbox' AND id = '{id}@%d'"
 _FREE = "DELETE FROM {table} WHERE consumer = '#outbox' AND (id = '{id}' AND handled_at = %d OR id = '{id}@%d')"
 _CURE = "DELETE FROM {table} WHERE consumer = '#outbox' AND id = '{id}'"
 _OTHER = (
@@ -110,6 +111,7 @@ class Claim:
             if not count or int(count[0]):  # an outbox that it may not read may have rows too
                 return _COPY if count else _OTHER
             await waiter.sleep(OWNER_WAIT, Deadline(None))
+            await self._write(borrow, _TOUCH % state.claimant)  # it waits for a renewal whose commit has begun
             if (await self.read(borrow))[:2] == state[:2]:
                 await self._write(borrow, _FREE % (state.claimant, state.claimant))
             state = await self.read(borrow)

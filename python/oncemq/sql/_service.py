@@ -26,7 +26,7 @@ from ._connections import Connections, close_connection
 from ._database import Dialect, adapt
 from ._ledger import consumer_keys
 from ._outbox import pairs
-from ._outbox_claim import BROKER_WAIT, OWNER_WAIT, OtherCluster
+from ._outbox_claim import BROKER_WAIT, OtherCluster
 from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
 from ._service_call import run_call
@@ -330,7 +330,7 @@ class _Core:
     async def _check_cluster(self) -> None:
         """Raise if the outbox serves another cluster. Unless the broker answers at once, the relay checks later."""
         deadline, claim = Deadline(BROKER_WAIT), self._tables.outbox._claim
-        borrow = partial(self._pool.lend, BROKER_WAIT)
+        borrow = partial(self._pool.lend, SILENCE)
 
         async def ask() -> int:
             return await self._client.connect(deadline.passed) if (await claim.read(borrow)).claimant > 0 else 0
@@ -339,7 +339,7 @@ class _Core:
             if asked.exception() or not asked.result():
                 return
             take = partial(claim.take, borrow, asked.result(), self._client.pool.waiter)
-            for taken in await self._pool.wait([self._pool.spawn(take)], OWNER_WAIT + BROKER_WAIT):
+            for taken in await self._pool.wait([self._pool.spawn(take)], SILENCE):
                 if isinstance(taken.exception(), OtherCluster):
                     raise Error(str(taken.exception()))
 
