@@ -59,6 +59,18 @@ test("a value or option that would be lost is refused", async (t) => {
   assert.deepEqual(await bodies(client, queue), []);
 });
 
+test("a password in clear follows the announced nodes to another machine only if that is allowed", () => {
+  const { learnNodes, readSettings } = createRequire(createRequire(import.meta.url).resolve("oncemq"))("./settings.js");
+  const hosts = (/** @type {string} */ url, options = {}) => {
+    const settings = readSettings(url, options);
+    learnNodes(settings, "mq2.invalid:5672,[::1]:5673,mq2.invalid:5672");
+    return settings.nodes.slice(1).map((/** @type {{ url: string }} */ node) => node.url).join();
+  };
+  assert.equal(hosts("shop:secret@localhost"), "stomp://[::1]:5673");
+  assert.equal(hosts("shop:secret@localhost", { allowCleartext: true }), "stomp://mq2.invalid:5672,stomp://[::1]:5673");
+  assert.equal(hosts("stomps://shop:secret@localhost"), "stomps://mq2.invalid:5672,stomps://[::1]:5673");
+});
+
 test("a delay that has passed means now", async (t) => {
   const [client, queue] = [await open(t), newQueue()];
   await client.send(queue, "due", { delay: -5 });

@@ -7,6 +7,7 @@ from unittest import mock
 import nodes
 import oncemq
 from oncemq._connection import Connection
+from oncemq._settings import read_settings
 
 
 def before_next_commit(action):
@@ -19,6 +20,14 @@ def before_next_commit(action):
         return commit(connection, handle, deadline, then)
 
     return mock.patch.object(Connection, "commit", interrupted)
+
+
+class AnnouncedNodesTest(unittest.TestCase):
+    def test_token_in_clear_follows_them_only_if_that_is_allowed(self):
+        for scheme, allow_cleartext, count in ("amqp", False, 1), ("amqp", True, 2), ("amqps", False, 2):
+            settings = read_settings(f"{scheme}://localhost", None, None, None, None, str, None, allow_cleartext)
+            settings.learn([{"network-host": "mq2.invalid", "port": 5672}] * 2)
+            self.assertEqual(len(settings.nodes), count)
 
 
 class FailoverTest(unittest.TestCase):
