@@ -81,6 +81,9 @@ func (c *call) policyOf(address string) ([]adminapi.Origin, error) {
 }
 
 func testPolicy(c *call) error {
+	if err := adminapi.CheckNoPrefix(c.args[0]); err != nil {
+		c.PrintErrln("warning:", err)
+	}
 	origins, err := c.policyOf(c.args[0])
 	if err != nil {
 		return err
@@ -108,11 +111,15 @@ type policyWriter func(c *call, s adminapi.Settings) error
 // storePolicy validates the settings in the arguments, writes them, and prints the warnings.
 func storePolicy(c *call, write policyWriter) (policy adminapi.Policy, err error) {
 	s, err := adminapi.ParseAssignments(c.args[1:])
+	var values []command.PolicyValue
 	if err == nil {
-		_, err = adminapi.ParsePolicy(c.args[0], s)
+		values, err = adminapi.ParsePolicy(c.args[0], s)
 	}
 	if err != nil {
 		return policy, fmt.Errorf("%w: %w", config.ErrUsage, err)
+	}
+	if err := c.checkLimitsApply(values); err != nil {
+		return policy, err
 	}
 	if err := write(c, s); err != nil {
 		return policy, err
@@ -138,6 +145,21 @@ func storePolicy(c *call, write policyWriter) (policy adminapi.Policy, err error
 		c.PrintErrln("warning:", warning)
 	}
 	return policy, nil
+}
+
+// checkLimitsApply refuses a rate or the policy of a subscription if the cluster is too old for it. An older node would
+// take the first for a typo, and store the second without applying it.
+func (c *call) checkLimitsApply(values []command.PolicyValue) error {
+	needed := command.SubscriptionsHavePolicies
+	_, name := command.CutSubscription(c.args[0])
+	if name == "" && !needed.In(command.LevelOf(&command.PolicyPut{Values: values})) {
+		return nil
+	}
+	if level := diagnose.LevelOf(c.Context(), c.api); level != 0 && !needed.In(level) {
+		return fmt.Errorf(`this policy needs feature level %d, and the cluster is at %d: upgrade all nodes, then run `+
+			`"oncemq cluster finalize"`, needed.Level(), level)
+	}
+	return nil
 }
 
 func putPolicy(c *call, write policyWriter) error {
@@ -195,7 +217,11 @@ func (c *call) confirmPolicies(change func([]adminapi.Policy) []adminapi.Policy)
 }
 
 func updatePolicy(c *call, kind string) error {
-	if _, err := c.address(kind, c.args[0]); err != nil {
+	name := c.args[0]
+	if kind == adminapi.KindTopic {
+		name, _ = command.CutSubscription(name)
+	}
+	if _, err := c.address(kind, name); err != nil {
 		return err
 	}
 	return mergePolicy(c)

@@ -14,14 +14,14 @@ func TestWhyNamesTheRateAndTheGroupsOfABacklog(t *testing.T) {
 		"max-rate=1/h":    "max-rate is 1/h, so the waiting messages need at least 3h0m0s",
 		"group-rate=2/3h": "group-rate is 2/3h, so a group with more messages waits",
 	} {
-		p := startPayouts(t, "topic://paid::bank", "topic create paid", "policy update paid::bank "+setting)
+		p := startPayouts(t, "topic://paid::bank", "topic create paid", "topic update paid::bank "+setting)
 		for range 4 {
 			p.send("topic://paid", &oncemq.Message{})
 		}
 		testkit.Must(t, p.receive().Accept(t.Context()))
-		wantText(t, "why", p.run(exitOK, "topic why paid"), want, `among all 3 waiting messages, group "ann" has 3`)
+		wantText(t, "why", p.run(exitOK, "topic why paid"), want, "paid::bank", `among all 3 waiting messages, group "ann" has 3`)
 		_, rate, _ := strings.Cut(setting, "=")
-		wantText(t, "policy test", p.run(exitOK, "policy test paid::bank"), rate, "paid::bank")
+		wantText(t, "policy test", p.run(exitOK, "policy test paid::bank"), rate, "paid::bank", "as the rate limit demands")
 		exported := p.run(exitOK, "def export")
 		wantText(t, "export", exported, rate)
 		p.run(exitOK, "def diff "+p.file(exported))

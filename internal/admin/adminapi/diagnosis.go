@@ -39,7 +39,7 @@ type Explanation struct {
 	Retrying uint64         `json:"retrying,omitempty"`
 	OnHold   uint64         `json:"on_hold,omitempty"`
 	Retries  []WaitingRetry `json:"retries,omitempty"`
-	// Settings are those that policies set for the address.
+	// Settings are those that policies set for the address, and then those for single subscriptions of it.
 	Settings []Origin `json:"settings"`
 	// SafeArrivals is how many messages can arrive before a ring or a last-value key may drop some, if it has either.
 	SafeArrivals *uint64 `json:"safe_arrivals,omitempty"`

@@ -39,7 +39,7 @@ func SubscriptionWarnings(text string, existing []string) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("the policy limits nothing yet, because no topic %q has a subscription %q%s",
-		topic, name, cmp.Or(input.DidYouMean(name, existing), "; a queue's policy has just the queue's name"))}
+		topic, name, cmp.Or(input.DidYouMean(name, existing), "; oncemq sub ls lists the subscriptions"))}
 }
 
 // RetryWarnings returns a sentence for each policy whose settings override a retry-for. It reports only the cases in

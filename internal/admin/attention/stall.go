@@ -91,12 +91,12 @@ func causesOf(p *state.Problem) (causes []string) {
 	add(h.Consumers == 0, "no consumer is attached")
 	g := &b.Groups
 	add(g.InFlightLimit != 0, "max-in-flight is %d, and %d are in flight, so the others wait", g.InFlightLimit, h.InFlight)
-	add(g.MaxRate != 0, "max-rate is %v, so the waiting messages need at least %v",
+	add(g.MaxRate != 0, "its max-rate is %v, so the waiting messages need at least %v",
 		g.MaxRate, timeFor(h.Waiting, g.MaxRate))
 	add(g.GroupRate != 0 && !g.AtRateMemory,
-		"group-rate is %v, so a group with more messages waits, while the others go on", g.GroupRate)
-	add(g.AtRateMemory, "group-rate is %v, and so many groups have had a delivery in that time that they fill their part "+
-		"of the memory; deliveries go on as those are forgotten", g.GroupRate)
+		"its group-rate is %v, so a group with more messages waits, while the others go on", g.GroupRate)
+	add(g.AtRateMemory, "its group-rate is %v, and so many groups have had a delivery in that time that they fill their "+
+		"part of the memory; deliveries go on as those are forgotten", g.GroupRate)
 	if g.InFlightLimit != 0 || g.MaxRate != 0 || g.AtRateMemory {
 		return causes
 	}

@@ -107,6 +107,12 @@ func DescribeSchedule(s state.RetrySchedule, origins []adminapi.Origin) string {
 	if s.AtOnce > 0 {
 		pauses = fmt.Sprintf("the first %d at once, and the others %s", s.AtOnce+1, pauses)
 	}
+	isRate := func(o adminapi.Origin) bool {
+		return (o.Setting == command.MaxRate.Info().Name || o.Setting == command.GroupRate.Info().Name) && o.Value != "0"
+	}
+	if slices.ContainsFunc(origins, isRate) {
+		pauses += ", or later as the rate limit demands"
+	}
 	switch s.Attempts {
 	case 0:
 		return "a failing message is retried for ever, " + pauses

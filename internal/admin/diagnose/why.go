@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/oncemq/oncemq/internal/admin/adminapi"
+	"github.com/oncemq/oncemq/internal/broker/command"
 )
 
 // Why implements [admin.Diagnoses].
@@ -51,11 +52,35 @@ func (Service) Why(ctx context.Context, from adminapi.Source, kind, name string)
 	if schedule, err := ScheduleAt(LevelOf(ctx, from), e.Settings); err == nil && e.Failing > 0 {
 		e.Reasons = append(e.Reasons, DescribeSchedule(schedule, e.Settings))
 	}
+	if q.Kind == adminapi.KindTopic {
+		own, err := subscriptionSettings(ctx, from, q.Name)
+		if err != nil {
+			return e, err
+		}
+		e.Settings = append(e.Settings, own...)
+	}
 	// The status needs a permission that the caller may lack.
 	if st, err := adminapi.GetStatus().Do(ctx, from); err == nil {
 		e.Reasons = append(e.Reasons, st.Alarms...)
 	}
 	return e, nil
+}
+
+// subscriptionSettings returns the settings that policies give to single subscriptions of a topic.
+func subscriptionSettings(ctx context.Context, from adminapi.Source, topic string) (own []adminapi.Origin, err error) {
+	all, err := adminapi.ListPolicies().All(ctx, from)
+	for _, p := range all {
+		topics, name := command.CutSubscription(p.Pattern)
+		if name == "" || !command.PolicyApplies(command.Level, topics, topic) {
+			continue
+		}
+		for _, s := range command.SubscriptionSettings {
+			if value, isSet := p.Settings[s.Info().Name]; isSet {
+				own = append(own, adminapi.Origin{Setting: s.Info().Name, Value: value, Pattern: p.Pattern})
+			}
+		}
+	}
+	return own, err
 }
 
 // whyMissing explains an address that does not exist, if clients or outboxes wait for it. Otherwise it returns missing.

@@ -52,7 +52,8 @@ func (dp *dispatcher) takeSlots(s *subscription, mi uint32) {
 func (dp *dispatcher) takeSlot(p *pacer, group uint32) {
 	x, now := dp.subscriptions.spacingOf(p), dp.cluster.uptime*nanosPerMilli
 	slot := now
-	if last, ok := p.paces[group]; ok {
+	last, ok := p.paces[group]
+	if p.keptUp = ok; ok {
 		slot = min(max(last.slot+x.interval, now-x.slack), now) // the rate may have been lowered
 	}
 	dp.subscriptions.setPace(p, group, slot, slot+x.interval > now)

@@ -358,6 +358,28 @@ func TestFewWaitingGroupsDoNotMakeAQueueBehind(t *testing.T) {
 	}
 }
 
+func TestSlowCallsAreNotBlamedOnARate(t *testing.T) {
+	const call = 3 * slot
+	for _, rate := range []command.PolicyValue{oneASecond, oneOfEachGroup} {
+		p := newBroker(t).connect(1, "p")
+		p.policy("q", rate)
+		p.receiver(1, "q", 0)
+		p.post("q", backlogOf("g", 1, 20)...)
+		for range 5 {
+			p.allow(1, 1)
+			taken := p.refs()
+			for range 2 {
+				isBehind := p.stallAges()[ProblemBehind] > call/1000
+				if info := p.m.Retries("q").Groups(); info.MaxRate != 0 || isBehind && rate == oneOfEachGroup {
+					t.Fatalf("%v: %+v, and the stalls are %v", rate, info, p.stallAges())
+				}
+				p.tick(call / 2)
+			}
+			p.settle(1, command.Accepted, taken...)
+		}
+	}
+}
+
 func TestCensusNamesTheLargestGroupsAndHowFarItHasRead(t *testing.T) {
 	p := newBroker(t).connect(1, "p")
 	p.noTwin = true

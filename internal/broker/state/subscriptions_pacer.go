@@ -53,6 +53,8 @@ type pacer struct {
 	waiting, free compact.Sorted[slotOfGroup]
 	due           int64 // the uptime in ms at which the first of those needs a log entry
 	timer         int
+	// keptUp is true if the last delivery has followed an earlier one at the full rate. Only monitoring reads it.
+	keptUp bool
 }
 
 // pace is the state of one group under a rate.

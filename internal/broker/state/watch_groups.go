@@ -18,7 +18,7 @@ const fewGroups = 10
 // messages outside the fewGroups oldest groups that wait for a retry or for their rate. It reads nothing from disk.
 func (v problemFinder) splitAge(s *subscription, age uint64, delays delayIndex) (rest, failing uint64) {
 	x := workSearch{ageSearch{view: v.View, s: s, now: v.now}, s.failing(), map[uint32]bool{}}
-	hasRate := v.subscriptions.pacerOf(s, true) != nil
+	hasRate := v.policies.limitsOf(s).groupRate != 0
 	servesOthers := s.groups != nil && len(s.links) > 0 && !s.paused() && !v.policies.awaitsRetry(s)
 	if !servesOthers || (x.failing.Len() == 0 && !hasRate) {
 		return age, 0
@@ -38,12 +38,17 @@ func (v problemFinder) splitAge(s *subscription, age uint64, delays delayIndex) 
 			return true
 		})
 	}
+	x.visitTaken(func(mi uint32) bool {
+		// Under group-rate, a group alternates between its calls and its waits, and must count the same in both.
+		group := v.store.groupCode(mi) >> 1
+		if group != 0 && hasRate && !x.halted[group] {
+			x.halted[group] = true
+			ages = append(ages, x.ageOf(v.store.messages.At(mi).seq))
+		}
+		return group == 0 || !x.halted[group]
+	})
 	ages = append(ages, x.pacedAges()...)
 	x.visitWaiting(delays)
-	x.visitTaken(func(mi uint32) bool {
-		group := v.store.groupCode(mi) >> 1
-		return group == 0 || (!x.halted[group] && !x.isUnderRate(group))
-	})
 	if slices.Sort(ages); len(ages) > fewGroups {
 		x.oldest = max(x.oldest, ages[len(ages)-1-fewGroups])
 	}

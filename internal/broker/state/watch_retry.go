@@ -204,7 +204,7 @@ func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
 	if v.policies.atInFlightLimit(s) {
 		info.InFlightLimit = x.maxInFlight
 	}
-	if v.subscriptions.atRateLimit(s) {
+	if v.isLimitedByRate(s) {
 		info.MaxRate = x.maxRate
 	}
 	if fills := v.subscriptions.pacesFillMemory(s); fills || v.hasPacedMessages(s) {
@@ -223,6 +223,13 @@ func (v problemFinder) addGroups(info *GroupsInfo, s *subscription) {
 	info.Serial = info.Serial || (isSerial && s.groups.locked > 0)
 	info.Sticky = info.Sticky || (idle && busy && !v.policies.exclusive(s))
 	info.AtMemoryLimit = info.AtMemoryLimit || v.backlog.locksFillMemory(s)
+}
+
+// isLimitedByRate reports whether max-rate sets the speed of s. Between two deliveries to a slow consumer, the rate
+// waits too, but is not the cause.
+func (v problemFinder) isLimitedByRate(s *subscription) bool {
+	p := v.subscriptions.pacerOf(s, false)
+	return p != nil && (p.keptUp || (v.subscriptions.atRateLimit(s) && len(s.ready) > 0))
 }
 
 // hasPacedMessages reports whether messages of s wait for group-rate. Links with selectors use no group index.
