@@ -55,7 +55,9 @@ type Outbox struct {
 	refusal atomic.Pointer[error] // set while the table is known to serve another cluster
 	// original is another cluster whose claim was made in this very database, so a restart does not make that a copy.
 	original atomic.Int64
-	owner    *service // if it is not nil, its hook takes the place of Logger
+	// emptyCopy is the state of another cluster's claim in which the table was found empty, or nil.
+	emptyCopy atomic.Pointer[claimState]
+	owner     *service // if it is not nil, its hook takes the place of Logger
 }
 
 func (o *Outbox) table(ctx context.Context, q querier) (*table, error) {

@@ -51,22 +51,38 @@ func (o *Outbox) settleClaim(ctx context.Context, q querier, c *claim, cluster i
 	return nil
 }
 
-// freeCopy deletes another cluster's claim if the database may be a copy, and returns the state after that.
-func (o *Outbox) freeCopy(ctx context.Context, q querier, c *claim, s claimState) (claimState, error) {
+// isEmptyCopy reports whether the database may be a copy whose outbox is empty, or was so when this program first
+// looked. Rows that have come since are its own. If there are others, it returns a refusalError.
+func (o *Outbox) isEmptyCopy(ctx context.Context, q querier, c *claim, s claimState) (bool, error) {
 	if s.place == 0 || s.place == s.here {
 		o.original.Store(s.claimant)
 	}
 	if o.original.Load() == s.claimant {
-		return s, nil
+		return false, nil
+	}
+	if known := o.emptyCopy.Load(); known != nil && *known == s {
+		return true, nil
+	}
+	if err := c.requireKey(ctx, q); err != nil {
+		return false, err
 	}
 	hasRows, err := hasRow(ctx, q, c.outbox.sql("SELECT 1 FROM {table} LIMIT 1"))
 	switch {
 	case rulesOutClaim(err):
-		return s, nil
+		return false, nil
 	case err != nil:
-		return s, c.outbox.wrap(err)
+		return false, c.outbox.wrap(err)
 	case hasRows:
-		return s, c.hasUnsent()
+		return false, c.hasUnsent()
+	}
+	o.emptyCopy.Store(&s)
+	return true, nil
+}
+
+// freeCopy deletes another cluster's claim if the database may be a copy, and returns the state after that.
+func (o *Outbox) freeCopy(ctx context.Context, q querier, c *claim, s claimState) (claimState, error) {
+	if isFree, err := o.isEmptyCopy(ctx, q, c, s); !isFree {
+		return s, err
 	}
 	if err := pause(ctx, claimOwnerWait, nil); err != nil {
 		return s, err
@@ -74,7 +90,6 @@ func (o *Outbox) freeCopy(ctx context.Context, q querier, c *claim, s claimState
 	if err := c.awaitRenewal(ctx, q, s); err != nil {
 		return s, err
 	}
-	// The outbox is not read again, because this program may have added to it meanwhile.
 	later, err := c.read(ctx, q)
 	if err != nil || later.claimant != s.claimant || later.place != s.place {
 		return later, err
@@ -82,6 +97,7 @@ func (o *Outbox) freeCopy(ctx context.Context, q querier, c *claim, s claimState
 	if err := c.free(ctx, q, s); err != nil {
 		return s, err
 	}
+	o.emptyCopy.Store(nil) // the same dump may be restored again
 	return c.read(ctx, q)
 }
 
@@ -142,6 +158,8 @@ func (s *service) checkClaim(ctx context.Context, t *preparedTables) error {
 	defer cancel()
 	c, state, err := t.outbox.findClaim(brief, s.pool.Pool(), t.outboxTable)
 	if state.claimant > 0 {
+		// This needs no broker, and must come before the program's first send. settleClaim repeats any error.
+		_, _ = t.outbox.isEmptyCopy(brief, s.pool.Pool(), c, state)
 		err = t.outbox.settleClaim(ctx, s.pool.Pool(), c, s.cluster(brief))
 	}
 	if t.outbox.noteVerdict(err) {

@@ -66,7 +66,7 @@ func rulesOutClaim(err error) bool {
 	const sqliteGeneral = 1
 	c, _ := codeOf(err)
 	return (c.dialect == sqlite && c.number == sqliteGeneral) ||
-		slices.Contains([]string{"22", "23", "42"}, c.state[:min(len(c.state), 2)])
+		(slices.Contains([]string{"22", "23", "42"}, c.state[:min(len(c.state), 2)]) && c.state != lacksKey)
 }
 
 func (c *claim) sql(template string) string {
@@ -93,6 +93,19 @@ func placeOfFile(ctx context.Context, q querier) (int64, error) {
 	return int64(crc32.ChecksumIEEE([]byte(host + " " + file))), err
 }
 
+// lacksKey is the SQLSTATE with which requireKey fails.
+const lacksKey = "42P10"
+
+// requireKey fails while PostgreSQL is restoring the inbox's table, which gets its key after all tables' rows. A claim
+// that was inserted before would leave it without one.
+func (c *claim) requireKey(ctx context.Context, q querier) error {
+	if c.inbox.dialect != postgres {
+		return nil
+	}
+	return c.try(ctx, q, "INSERT INTO {table} (consumer, id, handled_at) SELECT '', '', 0 WHERE false "+
+		"ON CONFLICT (consumer, id) DO NOTHING")
+}
+
 // awaitRenewal waits for a notePlace that has begun. After a restart, that stays invisible until a synchronous standby
 // is back.
 func (c *claim) awaitRenewal(ctx context.Context, q querier, s claimState) error {
@@ -116,6 +129,9 @@ func (c *claim) try(ctx context.Context, q querier, template string, args ...any
 
 // take claims an outbox that has no valid claim, and returns the state after that. Another cluster may have been first.
 func (c *claim) take(ctx context.Context, q querier, s claimState, cluster int64) (claimState, error) {
+	if err := c.requireKey(ctx, q); err != nil {
+		return s, err
+	}
 	if s.claimant != 0 {
 		if err := c.free(ctx, q, s); err != nil {
 			return s, err

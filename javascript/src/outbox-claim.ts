@@ -31,6 +31,8 @@ export class Claim {
   #homes: { inbox: string; id: string }[] = [];
   /** The claimant that this very database is known to serve, even after a restart. */
   #original = 0;
+  /** The state of another cluster's claim in which the outbox was found empty, as JSON. */
+  #emptyCopy = "";
   #refusal = "";
 
   constructor(readonly outbox: string) {
@@ -61,8 +63,12 @@ export class Claim {
   /** Throws if the outbox serves another cluster. Unless the broker answers at once, the relay checks later. */
   async checkAtStart(pool: DatabasePool, broker: Pool): Promise<void> {
     try {
-      const cluster = await new Deadline(BROKER_WAIT_MS).during(async (until) =>
-        (await this.#read(runner(pool, until))).claimant > 0 ? broker.cluster(until) : 0);
+      const cluster = await new Deadline(BROKER_WAIT_MS).during(async (until) => {
+        const state = await this.#read(runner(pool, until));
+        if (state.claimant <= 0) return 0;
+        await this.#inspectCopy(runner(pool, until), state); // this needs no broker, and must precede the first send
+        return broker.cluster(until);
+      });
       await new Deadline(SILENCE_MS).during((until) => this.take(pool, cluster, until));
     } catch {
       if (this.#refusal) throw new OncemQError(this.#refusal);
@@ -82,11 +88,8 @@ export class Claim {
       AND (id = '${id}' AND handled_at = ${claimant} OR id = '${id}@${claimant}')`);
     const insert = `INSERT INTO ${inbox} (consumer, id, handled_at) VALUES`;
     if (isForeign(state)) {
-      if (state.place === 0 || state.place === state.here) this.#original = state.claimant;
-      if (this.#original === state.claimant) return this.#otherText();
-      const rows = await run(`SELECT 1 FROM ${this.outbox} LIMIT 1`);
-      if (!rows) return this.#otherText(); // an outbox that it may not read may have rows too
-      if (rows.length > 0) return this.#copyText();
+      const refusal = await this.#inspectCopy(run, state);
+      if (refusal) return refusal;
       await until.sleep(OWNER_WAIT_MS);
       if (until.passed) throw until.reason;
       // It waits for a renewal whose commit has begun.
@@ -94,9 +97,11 @@ export class Claim {
         WHERE consumer = '#outbox' AND id = '${id}@${state.claimant}'`);
       const later = await this.#read(run);
       if (later.claimant === state.claimant && later.place === state.place) await free(state);
+      this.#emptyCopy = ""; // the same dump may be restored again
       state = await this.#read(run);
     }
     if (cluster > 0 && state.claimant <= 0) {
+      await this.#requireKey(run);
       if (state.claimant < 0) await free(state);
       await write(`${insert} ('#outbox', '${id}', ${cluster}) ON CONFLICT DO NOTHING`);
       state = await this.#read(run);
@@ -108,6 +113,25 @@ export class Claim {
         : `${insert} ('#outbox', '${id}@${cluster}', ${state.here}) ON CONFLICT DO NOTHING`);
     }
     return "";
+  }
+
+  /** Returns the refusal, unless this may be a copy whose outbox is empty, or was so at the first look. */
+  async #inspectCopy(run: Run, state: State): Promise<string> {
+    if (state.place === 0 || state.place === state.here) this.#original = state.claimant;
+    if (this.#original === state.claimant) return this.#otherText();
+    if (this.#emptyCopy === JSON.stringify(state)) return "";
+    await this.#requireKey(run);
+    const rows = await run(`SELECT 1 FROM ${this.outbox} LIMIT 1`);
+    if (!rows) return this.#otherText(); // an outbox that it may not read may have rows too
+    if (rows.length > 0) return this.#copyText();
+    this.#emptyCopy = JSON.stringify(state);
+    return "";
+  }
+
+  /** Throws while the table is being restored, whose key comes last. A claim from before would prevent that. */
+  async #requireKey(run: Run): Promise<void> {
+    await run(`INSERT INTO ${this.#homes[0].inbox} (consumer, id, handled_at) SELECT '', '', 0 WHERE false
+      ON CONFLICT (consumer, id) DO NOTHING`);
   }
 
   /** The state is empty if no table can hold a claim. */
@@ -148,7 +172,7 @@ function runner(pool: DatabasePool, until: Deadline, prefix = ""): Run {
     try {
       return [await firstAnswer(pool, db.query(prefix + statement), until)].flat().slice(-1)[0].rows;
     } catch (error) {
-      if (/^(22|23|42)/.test(sqlState(error))) return undefined;
+      if (/^(22|23|42(?!P10))/.test(sqlState(error))) return undefined; // 42P10: the table lacks its key
       throw error;
     }
   });

@@ -117,6 +117,8 @@ def is_forbidden(error: BaseException) -> bool:
 
 def rules_out_claim(error: BaseException) -> bool:
     """Return whether the inbox's table is missing, is forbidden, or has other columns."""
+    if has_sqlstate(error, "42P10"):  # it lacks its key, as during a restore
+        return False
     return has_sqlstate(error, "22", "23", "42") or any(
         mysql_number(cause) in (1054, 1142, 1143, 1146) or getattr(cause, "sqlite_errorcode", 0) == 1
         for cause in _causes(error)

@@ -35,6 +35,10 @@ FROM {table} AS c LEFT JOIN {table} AS p ON p.consumer = c.consumer AND p.id = {
 WHERE c.consumer = '#outbox' AND c.id = '{id}'"""
 _COUNT = "SELECT count(*) FROM (SELECT 1 AS one FROM {outbox} LIMIT 1) AS sample"
 _INSERT = "INSERT {ignore} INTO {table} (consumer, id, handled_at) VALUES ('#outbox', '{id}%s', %d) {if_new}"
+_NEEDS_KEY = (
+    "INSERT INTO {table} (consumer, id, handled_at) SELECT '', '', 0 WHERE false ON CONFLICT (consumer, id) DO NOTHING"
+)
+"""It fails while PostgreSQL is restoring the table, whose key comes last. A claim from before would prevent that."""
 _MOVE = "UPDATE {table} SET handled_at = %d WHERE consumer = '#outbox' AND id = '{id}@%d'"
 _TOUCH = "UPDATE {table} SET handled_at = handled_at WHERE consumer = '#outbox' AND id = '{id}@%d'"
 _FREE = "DELETE FROM {table} WHERE consumer = '#outbox' AND (id = '{id}' AND handled_at = %d OR id = '{id}@%d')"
@@ -86,6 +90,7 @@ class Claim:
             beside = Table(outbox.name.removesuffix("outbox") + "inbox", "", True)
             self._homes.insert(0, _Home(beside, outbox.name.rpartition(".")[2]))
         self._original = 0  # the claimant that this very database is known to serve, even after a restart
+        self._empty_copy = State()  # the state of another cluster's claim in which the outbox was found empty
         self._refusal = ""
 
     def check(self) -> None:
@@ -103,19 +108,16 @@ class Claim:
     async def _judge(self, borrow: Borrow, cluster: int, waiter: Waiter) -> str:
         state = await self.read(borrow)
         if 0 < state.claimant != cluster:
-            if state.place in (0, state.here):
-                self._original = state.claimant
-            if self._original == state.claimant:
-                return _OTHER
-            count = await self._run(borrow, self._homes[0], _COUNT)
-            if not count or int(count[0]):  # an outbox that it may not read may have rows too
-                return _COPY if count else _OTHER
+            if refusal := await self.inspect_copy(borrow, state):
+                return refusal
             await waiter.sleep(OWNER_WAIT, Deadline(None))
             await self._write(borrow, _TOUCH % state.claimant)  # it waits for a renewal whose commit has begun
             if (await self.read(borrow))[:2] == state[:2]:
                 await self._write(borrow, _FREE % (state.claimant, state.claimant))
+                self._empty_copy = State()  # the same dump may be restored again
             state = await self.read(borrow)
         if cluster > 0 and state.claimant <= 0 and state.here:
+            await self._write(borrow, _NEEDS_KEY)
             if state.claimant < 0:
                 await self._write(borrow, _FREE % (state.claimant, state.claimant))
             await self._write(borrow, _INSERT % ("", cluster))
@@ -125,6 +127,20 @@ class Claim:
         if state.claimant > 0 and state.place != state.here:
             renew = _MOVE % (state.here, cluster) if state.place else _INSERT % (f"@{cluster}", state.here)
             await self._write(borrow, renew)
+        return ""
+
+    async def inspect_copy(self, borrow: Borrow, state: State) -> str:
+        """Return a refusal, unless this may be a copy whose outbox is empty, or was so at the first look."""
+        if state.place in (0, state.here):
+            self._original = state.claimant
+        if self._original == state.claimant:
+            return _OTHER
+        if state != self._empty_copy:
+            await self._write(borrow, _NEEDS_KEY)
+            count = await self._run(borrow, self._homes[0], _COUNT)
+            if not count or int(count[0]):  # an outbox that it may not read may have rows too
+                return _COPY if count else _OTHER
+            self._empty_copy = state
         return ""
 
     async def read(self, borrow: Borrow) -> State:
@@ -143,6 +159,8 @@ class Claim:
     async def _run(self, borrow: Borrow, home: _Home, template: str) -> tuple[Any, ...] | None:
         """Return a statement's row, if it has one. Return None if the table is missing, forbidden or different."""
         async with borrow() as database:
+            if template is _NEEDS_KEY and database.dialect is not Dialect.POSTGRES:
+                return ()
             try:
                 words = self._names(home) | (await self._words_of_read(database) if template is _READ else {})
                 for name, value in words.items():

@@ -333,7 +333,10 @@ class _Core:
         borrow = partial(self._pool.lend, SILENCE)
 
         async def ask() -> int:
-            return await self._client.connect(deadline.passed) if (await claim.read(borrow)).claimant > 0 else 0
+            if (state := await claim.read(borrow)).claimant <= 0:
+                return 0
+            await claim.inspect_copy(borrow, state)  # this needs no broker, and must come before the first send
+            return await self._client.connect(deadline.passed)
 
         for asked in await self._pool.wait([self._pool.spawn(ask)], BROKER_WAIT):
             if asked.exception() or not asked.result():

@@ -3,6 +3,7 @@ package database
 import (
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/oncemq/oncemq/oncesql"
@@ -14,7 +15,9 @@ const handledRows = "oncemq.inbox WHERE consumer <> '#outbox'"
 func init() {
 	matrixRows = append(matrixRows,
 		matrixRow{name: "other-cluster", play: servesOneCluster, isFast: true},
-		matrixRow{name: "copied-database", play: startsOnACopy})
+		matrixRow{name: "copied-database", play: startsOnACopy},
+		matrixRow{name: "copy-before-its-broker", play: startsOnACopyWithoutItsBroker},
+		matrixRow{name: "restored-while-running", play: outlastsARestore, lack: unlessPostgres})
 }
 
 // refusal starts the probe's service, and returns why that sends nothing. On a busy machine, only its relay finds out.
@@ -98,4 +101,39 @@ func startsOnACopy(c *matrixCell) {
 	c.await("the claim is gone", func() bool { return c.claimRows() == 0 })
 	second.relays(out)
 	want(c, "messages at the development node", c.b.depth(out), 1)
+}
+
+func startsOnACopyWithoutItsBroker(c *matrixCell) {
+	first := c.startProbe(probeConfig{Broker: newProductionNode(c.T).url})
+	c.await("the outbox is claimed", func() bool { return c.claimRows() == 2 })
+	first.do("stop")
+	c.displace()
+
+	staging, out := newProductionNode(c.T), newName()
+	check(staging.Stop(syscall.SIGTERM))
+	second := c.newProbe(probeConfig{Broker: staging.url})
+	second.do("start")
+	second.do("transaction", "send "+out+" g")
+	check(staging.Start())
+	c.await("its own row is relayed", func() bool { return c.db.count(c.outbox()) == 0 })
+	second.relays(out)
+}
+
+func unlessPostgres(w matrixWay) string {
+	if w.database != "postgres" {
+		return "only PostgreSQL restores a table's key after its rows"
+	}
+	return ""
+}
+
+// A restore creates the inbox's table, loads the original's claim into it, and adds its key last.
+func outlastsARestore(c *matrixCell) {
+	staging := c.startProbe(probeConfig{Broker: newProductionNode(c.T).url})
+	c.await("the outbox is claimed", func() bool { return c.claimRows() == 2 })
+	must(c.db.Exec("ALTER TABLE " + c.inbox() + " DROP CONSTRAINT inbox_pkey; DELETE FROM " + c.inbox()))
+	c.await("the relay has noticed", func() bool { return c.claimRows() > 0 || staging.hasLogged("ON CONFLICT") })
+	must(c.db.Exec("INSERT INTO " + c.inbox() + " VALUES ('#outbox', 'outbox', 7), ('#outbox', 'outbox@7', 1)"))
+	must(c.db.Exec("ALTER TABLE " + c.inbox() + " ADD PRIMARY KEY (consumer, id)"))
+	c.await("the copy is taken over", func() bool { return c.db.count(c.inbox()+" WHERE handled_at IN (1, 7)") == 0 })
+	staging.relays(newName())
 }

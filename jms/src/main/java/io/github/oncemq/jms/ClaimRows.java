@@ -13,6 +13,10 @@ final class ClaimRows {
         long claimant;
         long place;
         long here;
+
+        boolean isLike(Reading other) {
+            return other != null && claimant == other.claimant && place == other.place;
+        }
     }
 
     /** A number that differs in a copy of the database. It has the server's start time, so a restart changes it too. */
@@ -65,6 +69,16 @@ final class ClaimRows {
         return run(database, outbox, table -> table.number("SELECT 1 FROM {table} LIMIT 1") == 0);
     }
 
+    /**
+     * Throws while PostgreSQL is restoring the inbox's table, which gets its key after all tables' rows. A claim that
+     * was inserted before would leave it without one.
+     */
+    void requireKey(RelayDatabase database) throws SQLException {
+        run(database, inbox, table -> table.dialect != Dialect.POSTGRESQL ? null : table.execute(
+                "INSERT INTO {table} (consumer, id, handled_at) SELECT '', '', 0 WHERE false "
+                + "ON CONFLICT (consumer, id) DO NOTHING"));
+    }
+
     /** Claims the outbox, unless it has a claim. Like the other writes, it returns false if the table rules it out. */
     boolean claim(RelayDatabase database, long cluster) throws SQLException {
         return write(database, INSERT, id, cluster);
@@ -99,7 +113,7 @@ final class ClaimRows {
         try {
             return database.inTransaction(name, work);
         } catch (SQLException e) {
-            if (String.valueOf(e.getSQLState()).matches("(22|23|42)...")) {
+            if (String.valueOf(e.getSQLState()).matches("(22|23|42(?!P10))...")) { // 42P10: the table lacks its key
                 return null;
             }
             throw e;

@@ -19,6 +19,7 @@ final class OutboxClaim {
     private final List<ClaimRows> candidates = new CopyOnWriteArrayList<>();
     private volatile ClaimRows rows; // the first candidate that could be read, or null
     private volatile long original; // a claimant that was seen in its own place, so that a later move is no copy
+    private volatile ClaimRows.Reading emptyCopy; // another's claim under which the outbox was found empty, or null
     private volatile String refusal; // null unless the last check has refused
 
     OutboxClaim(String outbox) {
@@ -36,9 +37,14 @@ final class OutboxClaim {
         }
     }
 
+    /** Reports whether there is a claim. It also looks at a copy's outbox, before the program's first send. */
     boolean exists(RelayDatabase database) throws SQLException {
         ClaimRows.Reading found = read(database);
-        return found != null && found.claimant > 0;
+        boolean exists = found != null && found.claimant > 0;
+        if (exists && looksCopied(found)) {
+            wasEmpty(database, found);
+        }
+        return exists;
     }
 
     /** Returns null if no table can have the claim. */
@@ -61,7 +67,7 @@ final class OutboxClaim {
         ClaimRows.Reading found = cluster == 0 ? null : read(database);
         boolean mayWrite = true;
         if (isOfAnother(found, cluster) && looksCopied(found)) {
-            Boolean isEmpty = rows.isOutboxEmpty(database);
+            Boolean isEmpty = wasEmpty(database, found);
             if (Boolean.FALSE.equals(isEmpty)) {
                 refusal = "the outbox " + outbox + " has unsent messages of another cluster. This database may be a "
                         + "copy, but it may also be the original after a restart or a failover: then change nothing, "
@@ -73,6 +79,7 @@ final class OutboxClaim {
             found = read(database);
         }
         if (cluster > 0 && found != null && found.claimant <= 0) {
+            rows.requireKey(database);
             mayWrite = (found.claimant == 0 || rows.free(database, found.claimant)) && rows.claim(database, cluster);
             found = read(database);
         }
@@ -97,14 +104,24 @@ final class OutboxClaim {
         return original != found.claimant;
     }
 
-    /** It does not look at the outbox again, to which this program may have added rows meanwhile. */
+    /** Like isOutboxEmpty, but as of this program's first look. Rows that have come since are its own. */
+    private Boolean wasEmpty(RelayDatabase database, ClaimRows.Reading found) throws SQLException {
+        if (found.isLike(emptyCopy)) {
+            return true;
+        }
+        rows.requireKey(database);
+        Boolean isEmpty = rows.isOutboxEmpty(database);
+        emptyCopy = Boolean.TRUE.equals(isEmpty) ? found : null;
+        return isEmpty;
+    }
+
     private boolean freeUnlessRenewed(RelayDatabase database, ClaimRows.Reading before)
             throws SQLException, InterruptedException {
         Thread.sleep(OWNER_WAIT_MILLIS);
         rows.awaitRenewal(database, before.claimant);
-        ClaimRows.Reading now = read(database);
-        boolean isUnchanged = now != null && now.claimant == before.claimant && now.place == before.place;
-        return !isUnchanged || rows.free(database, before.claimant);
+        boolean mayWrite = !before.isLike(read(database)) || rows.free(database, before.claimant);
+        emptyCopy = null; // the same dump may be restored again
+        return mayWrite;
     }
 
     /** Throws if the outbox is known to serve another cluster. With that state, no message counts a failure. */

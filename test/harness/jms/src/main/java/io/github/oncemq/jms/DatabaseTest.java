@@ -203,6 +203,30 @@ class DatabaseTest {
         assertTrue(refusalOf(8).contains("serves another cluster"));
     }
 
+    @Test
+    void copyThatWasEmptyAtTheStartTakesTheProgramsOwnRows() throws Exception {
+        Outbox own = new Outbox(name + "_outbox");
+        own.createTable(pool);
+        new Inbox(name, name + "_inbox").createTable(pool);
+        assertEquals("", refusalOf(7));
+        commit("UPDATE {table} SET handled_at = 1 WHERE id LIKE '%@7'");
+        OutboxClaim started = new OutboxClaim(name + "_outbox");
+        assertTrue(started.exists(new RelayDatabase(pool)));
+        own.add(db, OutboxMessage.to(name));
+        db.commit();
+        assertEquals("", refusalOf(started, 8));
+    }
+
+    @Test
+    void tableThatIsBeingRestoredGetsNoClaim() throws Exception {
+        assumeTrue(pool.getJdbcUrl().contains("postgresql"));
+        new Outbox(name + "_outbox").createTable(pool);
+        commit("CREATE TABLE {table} (consumer TEXT, id TEXT, handled_at BIGINT)");
+        assertEquals("42P10", assertThrows(SQLException.class, () -> refusalOf(7)).getSQLState());
+        commit("ALTER TABLE {table} ADD PRIMARY KEY (consumer, id)");
+        assertEquals("", refusalOf(7));
+    }
+
     /** The owner's commit may be waiting for a standby. */
     @Test
     void renewalThatHasBegunKeepsTheClaim() throws Exception {
