@@ -90,7 +90,8 @@ func TestPriorityAndDelayEncoding(t *testing.T) {
 		s, _ := message.ParseSections(b, message.Limits{})
 		h, _ := message.DecodeHeader(s.Header)
 		annotations, _ := message.DecodeMessageAnnotations(s.MessageAnnotations, message.Limits{})
-		if delay, _ := annotations.Lookup(annotationDeliveryDelay); h.Priority != c.want || len(annotations) != int(min(c.delay, 1)) || c.delay > 0 && delay != c.delay {
+		delay, _ := annotations.Lookup(annotationDeliveryDelay)
+		if h.Priority != c.want || len(annotations) != int(min(c.delay, 1)) || c.delay > 0 && delay != c.delay {
 			t.Errorf("%+v: priority %d, annotations %v", c.m, h.Priority, annotations)
 		}
 		var got Message

@@ -19,7 +19,8 @@ func TestWhyNamesTheRateAndTheGroupsOfABacklog(t *testing.T) {
 			p.send("topic://paid", &oncemq.Message{})
 		}
 		testkit.Must(t, p.receive().Accept(t.Context()))
-		wantText(t, "why", p.run(exitOK, "topic why paid"), want, "paid::bank", `among all 3 waiting messages, group "ann" has 3`)
+		wantText(t, "why", p.run(exitOK, "topic why paid"), want, "paid::bank",
+			`among all 3 waiting messages, group "ann" has 3`)
 		_, rate, _ := strings.Cut(setting, "=")
 		wantText(t, "policy test", p.run(exitOK, "policy test paid::bank"), rate, "paid::bank", "as the rate limit demands")
 		exported := p.run(exitOK, "def export")

@@ -389,7 +389,8 @@ func TestCensusNamesTheLargestGroupsAndHowFarItHasRead(t *testing.T) {
 		p.post("q", backlogOf("large", 1, 2000)...)
 	}
 	got := p.m.ProblemsOf("q", p.m.cluster.wall.now)[0].Backlog.Census
-	if want := (Census{maxCounted, []GroupCount{{"large0", maxCounted - 7}, {"small0", 3}}}); fmt.Sprint(got) != fmt.Sprint(want) {
+	want := Census{maxCounted, []GroupCount{{"large0", maxCounted - 7}, {"small0", 3}}}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

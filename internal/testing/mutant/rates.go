@@ -20,7 +20,8 @@ var (
 		in("broker/state loader.pace").after(`readBools(v, &x.waits)`, `return nil`))
 	// PacedGroupStaysOut does not put a group back in its heap when its slot has come.
 	PacedGroupStaysOut = define("paced-group-stays-out", "C34", byRates,
-		in("broker/state backlog.followPace").replace(`bl.enqueueGroup(p.sub, g)`, `if g.paced { bl.enqueueGroup(p.sub, g) }`))
+		in("broker/state backlog.followPace").
+			replace(`bl.enqueueGroup(p.sub, g)`, `if g.paced { bl.enqueueGroup(p.sub, g) }`))
 )
 
 // Rates returns the mutants that the simulator's runs with rate limits must find.

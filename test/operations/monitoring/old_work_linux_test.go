@@ -27,7 +27,7 @@ var oldWork = []incident{
 	{"old backlog that was retried, delayed or returned", stuck, fallBehind, "Start or add consumers"},
 	{"old backlog in four JMS prefetches", stuck, prefetchBacklogs, "lower their prefetch"},
 	{"old message with a long back-off", stuck, backOff, "oncemq KIND retry QUEUE"},
-	{"old message of one failing customer", "OncemqGroupFailing", failOneCustomer, "oncemq KIND retry QUEUE --group GROUP"},
+	{"old message of one customer", "OncemqGroupFailing", failOneCustomer, "oncemq KIND retry QUEUE --group GROUP"},
 	{"old backlog that has outgrown its rate", stuck, outgrowRate, "raise that limit"},
 	{"old messages of a listener that never commits", stuck, neverCommit, "Start or add consumers"},
 	{"old messages of DUPS_OK listeners", hung, acknowledgeLazily, "add `dupsOKBatchSize=0`"},
