@@ -4,34 +4,6 @@ package state
 // delivers nothing. A group that waits for group-rate is paced, and the others go on. Neither counts as a delivery or
 // a failure. mi is the slab index of a message, and a step is roughly the cost of touching one.
 
-// pacesShare is the part of the memory budget that paces may take before a subscription stops: a quarter.
-const pacesShare = 4
-
-// atRateLimit reports whether max-rate keeps s from delivering another message.
-func (sb *subscriptionTable) atRateLimit(s *subscription) bool {
-	p := sb.pacerOf(s, false)
-	return p != nil && p.waiting.Len() > 0
-}
-
-// pacedGroups counts the groups of s that wait for group-rate, whether or not they have messages.
-func (sb *subscriptionTable) pacedGroups(s *subscription) int {
-	if p := sb.pacerOf(s, true); p != nil {
-		return p.waiting.Len()
-	}
-	return 0
-}
-
-// pacesFillMemory reports whether all paces have used up their part of the memory, and the groups of s more than their
-// share of that. They cannot be paged out, so s then delivers nothing until one is forgotten (C19).
-func (sb *subscriptionTable) pacesFillMemory(s *subscription) bool {
-	p := sb.pacerOf(s, true)
-	if p == nil || sb.totals.capacity.budget == 0 {
-		return false
-	}
-	most := sb.totals.capacity.budget / pacesShare / paceCost
-	return sb.totals.paces > most && uint64(len(p.paces)) > most/uint64(len(sb.pacers))
-}
-
 // takeSlots counts the delivery of a message, which is about to happen, against the rates of s.
 func (dp *dispatcher) takeSlots(s *subscription, mi uint32) {
 	x := dp.policies.limitsOf(s)

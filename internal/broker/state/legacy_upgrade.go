@@ -38,6 +38,11 @@ func (op *operator) upgradeTo(level uint32) {
 	if command.RetriesKeepOrder.NewIn(level) || command.SettingsKeepSafeRetries.NewIn(level) {
 		op.applyNewDefaults()
 	}
+	if command.SubscriptionsHavePolicies.NewIn(level) && op.policies.ofSubscriptions.Len() > 0 {
+		for _, inc := range sortedKeys(op.addresses.byInc) {
+			op.subscriptions.requestDispatchAll(op.addresses.byInc[inc]) // a stored policy may now raise a limit
+		}
+	}
 }
 
 // applyNewDefaults refreshes the rules of all addresses. Only those with a back-off need a sweep, which makes its group

@@ -273,6 +273,20 @@ func TestSubscriptionHasLimitsOfItsOwn(t *testing.T) {
 	p.wantDispatched("2:a2", "2:b")
 }
 
+func TestStoredPolicyOfASubscriptionAppliesFromTheUpgrade(t *testing.T) {
+	p := newBrokerAt(t, command.Level11).connect(1, "p")
+	p.attach(&command.LinkOpen{
+		Link: 1, Address: "t", Create: true, Routing: command.Multicast,
+		Subscription: command.Subscription{Name: "s", Durable: true},
+	}, 100)
+	p.policy("t", number(command.MaxInFlight, 1))
+	p.policy("t::s", number(command.MaxInFlight, 2))
+	p.post("t", "/a", "/b", "/c")
+	p.wantDispatched("1:a")
+	p.finalize()
+	p.wantDispatched("1:b")
+}
+
 func TestPolicyOfASubscriptionIsRefusedWithTheCause(t *testing.T) {
 	for _, tt := range []struct {
 		pattern string

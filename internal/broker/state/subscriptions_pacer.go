@@ -127,6 +127,34 @@ func (sb *subscriptionTable) spacingOf(p *pacer) spacing {
 	return spacingOf(sb.policies.limitsOf(p.sub).maxRate)
 }
 
+// pacesShare is the part of the memory budget that paces may take before a subscription stops: a quarter.
+const pacesShare = 4
+
+// atRateLimit reports whether max-rate keeps s from delivering another message.
+func (sb *subscriptionTable) atRateLimit(s *subscription) bool {
+	p := sb.pacerOf(s, false)
+	return p != nil && p.waiting.Len() > 0
+}
+
+// pacedGroups counts the groups of s that wait for group-rate, whether or not they have messages.
+func (sb *subscriptionTable) pacedGroups(s *subscription) int {
+	if p := sb.pacerOf(s, true); p != nil {
+		return p.waiting.Len()
+	}
+	return 0
+}
+
+// pacesFillMemory reports whether all paces have used up their part of the memory, and the groups of s more than their
+// share of that. They cannot be paged out, so s then delivers nothing until one is forgotten (C19).
+func (sb *subscriptionTable) pacesFillMemory(s *subscription) bool {
+	p := sb.pacerOf(s, true)
+	if p == nil || sb.totals.capacity.budget == 0 {
+		return false
+	}
+	most := sb.totals.capacity.budget / pacesShare / paceCost
+	return sb.totals.paces > most && uint64(len(p.paces)) > most/uint64(len(sb.pacers))
+}
+
 // setPace adds or replaces the pace of a group. The caller must call schedulePacer afterwards.
 func (sb *subscriptionTable) setPace(p *pacer, group uint32, slot int64, waits bool) {
 	old, exists := p.paces[group]

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/oncemq/oncemq/internal/broker/state/seqnum"
@@ -125,7 +124,11 @@ func (v problemFinder) censusOf(s *subscription, limit uint64, delays delayIndex
 			}
 		}
 	}
-	all := slices.SortedFunc(maps.Values(tallies), func(a, b tally) int {
+	var all []tally
+	for _, group := range sortedKeys(tallies) {
+		all = append(all, tallies[group])
+	}
+	slices.SortFunc(all, func(a, b tally) int {
 		return cmp.Or(cmp.Compare(b.messages, a.messages), seqnum.Compare(a.seq, b.seq))
 	})
 	var largest []GroupCount
