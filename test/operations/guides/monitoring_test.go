@@ -66,9 +66,12 @@ func TestMetrics(t *testing.T) {
 		check(must(s.Sender(ctx, "ring")).Send(ctx, oncemq.NewText("m")))
 	}
 	sh(t, "oncemq queue update ring max-messages=30") // a full ring has no stall
+	sh(t, "oncemq topic create paid; oncemq sub create paid mail --user u; oncemq policy set paid::mail stall-time=1h")
 	sh(t, "oncemq schedule add s --to to --cron @daily --owner nobody")
 	check(must(s.Sender(ctx, "$oncemq.outbox")).Send(ctx, oncemq.NewText("relay\toutbox\nto\t1\t1\t1000\tit is full")))
 	all = n.text("/metrics")
+	sh(t, "for i in 1 2 3 4 5; do oncemq msg send paid m; done") // the topic now takes the ring's place in metrics-queues
+	ofTopic := n.text("/metrics")
 	dashboard, rules := must(os.ReadFile(root+"/packaging/watch/dashboard.json")), "groups:\n- name: d\n  rules:\n"
 	for i, m := range regexp.MustCompile(`"expr": (".*?[^\\]")`).FindAllSubmatch(dashboard, -1) {
 		rules += fmt.Sprintf("  - {record: r%d, expr: %s}\n", i, strings.ReplaceAll(string(m[1]), "$__rate_interval", "1m"))
@@ -80,7 +83,7 @@ func TestMetrics(t *testing.T) {
 		if ofPeers := name == "oncemq_raft_peer_up" || name == "oncemq_raft_follower_lag_entries" ||
 			name == "oncemq_peer_name_info" || strings.HasPrefix(name, "oncemq_standby_lag_"); !ofPeers &&
 			name != "oncemq_attention" && // a healthy node has none
-			!regexp.MustCompile("\n"+name+"[ {]").MatchString(all) {
+			!regexp.MustCompile("\n"+name+"[ {]").MatchString(all+ofTopic) {
 			t.Errorf("there is no %s", name)
 		}
 	}
