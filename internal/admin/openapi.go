@@ -147,6 +147,9 @@ func (s schemas) operation(op *operation, requests schemas) object {
 	}}
 	o["operationId"] = op.id
 	o["x-permission"], o["x-permission-on"] = op.need.permission.String(), op.need.to
+	if op.need.to == toPattern {
+		o["x-permission-on"] = "name"
+	}
 	if op.in != nil {
 		o["requestBody"] = object{"content": content(adminapi.JSONType, requests.of(reflect.TypeOf(op.in)))}
 	}
