@@ -48,6 +48,7 @@ func (o *outflow) review() {
 		case k.phase == consumerOpen && !k.finder:
 			k.allow()
 			k.stepDrain()
+			k.followBatch()
 		case k.earlyCredit && !k.drain.on:
 			k.allow() // the state ignores it if it refuses the consumer
 		}
@@ -83,7 +84,7 @@ func (k *Consumer) unsettledLeft() int {
 // wants returns how large the replicated credit should be.
 func (k *Consumer) wants() (messages, bytes int) {
 	messages = min(min(k.takes(), maxAllowed)-k.outbox.queue.len(), k.unsettledLeft())
-	bytes = maxUnwritten - k.outbox.queueBytes - k.outbox.sendingBytes
+	bytes = k.batchRoom(maxUnwritten - k.outbox.queueBytes - k.outbox.sendingBytes)
 	return max(0, messages), max(0, bytes)
 }
 

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
 	"github.com/oncemq/oncemq/internal/refused"
@@ -80,6 +81,7 @@ type Consumer struct {
 	outbox     outbox
 	replicated replicatedCredit
 	drain      drain
+	batch      batch
 	// Each of these is set while the consumer is in outflow.dirty, outflow.ready or outflow.busy.
 	inDirty, inReady, inBusy bool
 
@@ -124,6 +126,9 @@ type ConsumerOptions struct {
 	// Handlers is how many handlers the consumer's worker has, or 0 if it is no worker. From feature level 12, a worker
 	// shares its groups with the others.
 	Handlers uint64
+	// MaxBytes, unless 0, stops the deliveries for one request once they have that size. A request begins with a Flow
+	// that is no drain, or when the port has had no credit.
+	MaxBytes uint64
 	// EarlyCredit uses credit that the port has before Opened, which saves a log entry. It excludes Resume and Bridge.
 	EarlyCredit bool
 	// Confirm means that the client waits to hear that each outcome is applied, and settles afterwards. In a resumable
@@ -183,6 +188,7 @@ func (k *Consumer) open(o ConsumerOptions) {
 	k.earlyCredit = o.EarlyCredit
 	k.mayBeAhead = o.MayBeAhead
 	k.handlers = command.Handlers(min(o.Handlers, uint64(command.SeveralHandlers)))
+	k.batch.limit = int(min(o.MaxBytes, math.MaxInt32))
 	open.KeepMessages = o.Subscription.Durable && !o.Replace && c.has(command.ReplacementKeepsMessages)
 	if from.existing() {
 		k.visitor, open.Routing = true, command.AnyRouting // it reads a queue, which may be a topic's

@@ -197,6 +197,7 @@ func (k *Consumer) deliverNext() bool {
 	k.outbox.skip()
 	k.outbox.sending = append(k.outbox.sending, d)
 	k.outbox.sendingBytes += int(d.m.size)
+	k.noteDelivered(int(d.m.size))
 	if !k.inBusy {
 		k.inBusy = true
 		out.busy = append(out.busy, k)

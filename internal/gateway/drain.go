@@ -49,6 +49,9 @@ func (k *Consumer) Flow(drain bool) {
 	} else if k.drain.on {
 		k.stopDrain()
 	}
+	if !drain {
+		k.batch.delivered = 0
+	}
 	k.wake()
 }
 
@@ -78,7 +81,7 @@ func (k *Consumer) stepDrain() {
 		k.endDrain()
 	case k.outbox.queue.len() > 0 || k.drain.asked || a.withdrawing:
 		// Queued messages go first. The consumer is marked dirty again afterwards.
-	case a.messages == 0 && k.unsettledLeft() <= 0:
+	case k.batch.isFull(), a.messages == 0 && k.unsettledLeft() <= 0:
 		k.endDrain() // it cannot take more
 	case a.messages == 0 || a.bytes == 0:
 		k.drain.sure = false // allow raises the replicated credit, with a fence, as soon as it may

@@ -37,6 +37,8 @@ const (
 	// PropHandlers, in a receiver's Attach.Properties, is the number of handlers of the worker that it belongs to. In
 	// Open.Properties, it applies to the receivers that have none.
 	PropHandlers message.Symbol = "oncemq:handlers"
+	// PropMaxBytes, in a receiver's Attach.Properties, limits the size of the messages that one grant of credit brings.
+	PropMaxBytes message.Symbol = "oncemq:max-bytes"
 	// AnnotationKeepAlive makes a declare restart the idle time-out of a transaction that is already open.
 	AnnotationKeepAlive message.Symbol = "x-opt-oncemq-keep-alive"
 	// AnnotationOnRollback, on a discharge, is a FailureAction.

@@ -64,7 +64,10 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 			k.worksAhead = true
 			o.MayBeAhead = k.mayBeAhead
 		}
-		if o.Handlers, err = c.handlersOf(a); err != nil {
+		if o.Handlers, err = wholeNumber(a, amqp.PropHandlers, c.handlers); err != nil {
+			return err
+		}
+		if o.MaxBytes, err = wholeNumber(a, amqp.PropMaxBytes, nil); err != nil {
 			return err
 		}
 		o.Resume = a.Unsettled != nil
@@ -76,15 +79,15 @@ func attachReceiver(base link, a *amqp.Attach) *amqp.Error {
 	return k.added(base.s.gw.AddConsumer(o, k))
 }
 
-// handlersOf returns the receiver's amqp.PropHandlers, or else that of its connection, or 0.
-func (c *conn) handlersOf(a *amqp.Attach) (uint64, *amqp.Error) {
-	value, _ := a.Properties.Lookup(string(amqp.PropHandlers))
+// wholeNumber returns a property of the link, or else the connection's value for it, or 0 if that is nil too.
+func wholeNumber(a *amqp.Attach, name message.Symbol, ofConnection any) (uint64, *amqp.Error) {
+	value, _ := a.Properties.Lookup(string(name))
 	if value == nil {
-		value = c.handlers
+		value = ofConnection
 	}
 	n, ok := unsigned(value)
 	if value != nil && !ok {
-		return 0, refuse(amqp.ErrCondInvalidField, "the property oncemq:handlers must be a whole number, 0 or more")
+		return 0, refuse(amqp.ErrCondInvalidField, "the property "+string(name)+" must be a whole number, 0 or more")
 	}
 	return n, nil
 }

@@ -37,8 +37,8 @@ type subscription struct {
 	// These are set if it has asked for the features of ActiveMQ with these names.
 	retroactive, prioritized bool
 
-	// asked is set while a subscription that pulls waits for a message.
-	asked     bool
+	// asked is how many messages a subscription that pulls waits for.
+	asked     uint32
 	delivered uint64
 	// held are the deliveries that no ACK or NACK has covered yet.
 	held run
@@ -97,10 +97,10 @@ func (k *subscription) Ended(no *gateway.Refusal) {
 
 func (k *subscription) Credit() uint32 {
 	switch {
-	case k.t.c.ending(), k.pulls() && !k.asked:
+	case k.t.c.ending():
 		return 0
 	case k.pulls():
-		return 1
+		return k.asked
 	}
 	return uint32(k.prefetch - len(k.held))
 }
@@ -116,7 +116,7 @@ func (k *subscription) Drained() {
 	f.Add("browser", "end")
 	k.t.c.out.write(f)
 	k.prefetch = 0
-	k.asked = false
+	k.asked = 0
 }
 
 // begin starts a MESSAGE frame. Its message-id is new for each delivery, and contains the connection's ID. An ACK that
@@ -143,7 +143,9 @@ func (k *subscription) Deliver(d *gateway.Delivery, stored []byte) (gateway.Tran
 	if err != nil {
 		return nil, gateway.ErrTooLarge // a consumer with another protocol may be able to take it
 	}
-	k.asked = false
+	if k.asked > 0 {
+		k.asked--
+	}
 	out.Bytes = f.Append(out.Bytes, out.version)
 	f.Body = nil
 	if len(stored) > smallMessage {

@@ -65,12 +65,12 @@ func (c *conn) otherNodes() string {
 	return strings.Join(addresses, ",")
 }
 
-// handlersOf reads the header oncemq-handlers of a SUBSCRIBE, with which a worker shares its groups.
-func handlersOf(f *stomp.Frame) (uint64, *gateway.Refusal) {
-	text := f.Get("oncemq-handlers")
+// wholeNumber reads a header that is 0 if the frame lacks it.
+func wholeNumber(f *stomp.Frame, name string) (uint64, *gateway.Refusal) {
+	text := f.Get(name)
 	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 64)
 	if err != nil {
-		return 0, refusal(command.CondInvalid, "oncemq-handlers is %.40q, not a whole number", text)
+		return 0, refusal(command.CondInvalid, "%s is %.40q, not a whole number", name, text)
 	}
 	return n, nil
 }
@@ -84,14 +84,21 @@ func describeLink(link *command.LinkOpened) []stomp.Header {
 	}
 }
 
-// onNext asks for one message. With oncemq-drain it takes that request back, unless a message is available.
+// onNext asks for oncemq-count messages, or for one. With oncemq-drain it takes back the part of the request for which
+// no message is available, and without a count it asks for no more than before.
 func (t *subscriptions) onNext(r *request, f *stomp.Frame) *gateway.Refusal {
 	k := t.named(f.Get("subscription"))
 	if k == nil || !k.pulls() {
 		return refusal(command.CondInvalid, "a SEND to %s must name a subscription that acknowledges", addressNext)
 	}
+	count, no := wholeNumber(f, "oncemq-count")
+	if no != nil {
+		return no
+	}
 	drain := f.Is("oncemq-drain")
-	k.asked = k.asked || !drain
+	if count > 0 || !drain {
+		k.asked = uint32(min(max(count, 1), gateway.MaxUnsettled))
+	}
 	k.gw.Flow(drain)
 	r.ok()
 	return nil

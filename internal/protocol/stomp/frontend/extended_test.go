@@ -173,3 +173,37 @@ func TestErrorNamesAFullAddressInAHeader(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestForABatchEndsAtItsCountOrSize(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	u, large := connect(t, b, extendedClient+"1"), strings.Repeat("x", 600)
+	u.ok("SUBSCRIBE", "id:1", "destination:in", "ack:client-individual", "oncemq-max-bytes:1000")
+	connect(t, b).fill("in", "a", "b", "c", large, large, large, large, large, "d")
+	for _, step := range []struct {
+		headers []string
+		want    int // the end of a drain is a frame too
+	}{
+		{[]string{"oncemq-count:3"}, 3},
+		{[]string{"oncemq-count:9"}, 2},
+		{[]string{"oncemq-drain:true"}, 1},
+		{[]string{"oncemq-count:9", "oncemq-drain:true"}, 3},
+		{[]string{"oncemq-count:9", "oncemq-drain:true"}, 3},
+	} {
+		u.ok("SEND", append(step.headers, "destination:$oncemq.next", "subscription:1")...)
+		if got := u.take(); len(got) != step.want {
+			t.Fatalf("%v brought %d frames, want %d", step.headers, len(got), step.want)
+		}
+	}
+}
+
+func TestNoMessageWaitsBehindABatchThatIsNotFull(t *testing.T) {
+	b := gatewaytest.NewBroker(t, adapter)
+	busy := connect(t, b, extendedClient+"1")
+	busy.ok("SUBSCRIBE", "id:1", "destination:in", "ack:client-individual", "oncemq-max-bytes:1000")
+	connect(t, b).fill("in", "first")
+	busy.ok("SEND", "destination:$oncemq.next", "subscription:1", "oncemq-count:9", "oncemq-drain:true")
+	connect(t, b).fill("in", "second")
+	idle := connect(t, b)
+	idle.ok("SUBSCRIBE", "id:1", "destination:in")
+	idle.expect("second")
+}

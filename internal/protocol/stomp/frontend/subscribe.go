@@ -120,7 +120,10 @@ func (t *subscriptions) consumerOptions(
 	if o.Disposal, no = disposalOf(f); no != nil {
 		return o, no
 	}
-	if o.Handlers, no = handlersOf(f); no != nil {
+	if o.Handlers, no = wholeNumber(f, "oncemq-handlers"); no != nil {
+		return o, no
+	}
+	if o.MaxBytes, no = wholeNumber(f, "oncemq-max-bytes"); no != nil {
 		return o, no
 	}
 	t.c.logIgnoredArguments(f)
