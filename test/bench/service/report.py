@@ -8,6 +8,12 @@ PEERS = {
     "node": ["pg-boss", "pg-boss-tuned", "pg-boss-single", "graphile", "graphile-tuned"],
     "python": ["procrastinate", "procrastinate-tuned"],
 }
+# These systems only drain, in batches of 100. Those "by hand" lack that feature, and are not exactly-once.
+BATCHING = {
+    "go": ["oncemq-batch", "river-by-hand"],
+    "node": ["oncemq-batch", "pg-boss-batch", "graphile-by-hand"],
+    "python": ["oncemq-batch"],
+}
 RATES = ["enqueue1", "enqueue16", "drain4", "drain32"]
 LANGUAGES = {"go": "Go", "node": "Node.js", "python": "Python"}
 TITLES = {
@@ -41,11 +47,15 @@ def figure(results):
     return median(value for result in results for value in result["values"])
 
 
-def ratio(workload, row, others):
-    """Returns the service's speed as a multiple of the best of the others, or None if one side is missing."""
-    speeds = {name: figure(results) ** (1 if workload in RATES else -1) for name, results in row.items()}
+def is_rate(workload):
+    return workload in RATES or workload == "backfill"
+
+
+def ratio(workload, row, others, ours="oncemq"):
+    """Returns our speed as a multiple of the best of the others, or None if one side is missing."""
+    speeds = {name: figure(results) ** (1 if is_rate(workload) else -1) for name, results in row.items()}
     best = max((speeds[name] for name in others if name in speeds), default=0)
-    return speeds["oncemq"] / best if best and "oncemq" in speeds else None
+    return speeds[ours] / best if best and ours in speeds else None
 
 
 def text_of(value):
@@ -65,7 +75,7 @@ def details(results):
                 continue
             cells = (f"{figure(row[system]):,.1f}" if system in row else "" for system in systems)
             ratios = (text_of(ratio(name, row, others)) for others in (PEERS[language], ["oncemq-before"]))
-            lines.append([name + (" /s" if name in RATES else " ms"), *cells, *ratios])
+            lines.append([name + (" /s" if is_rate(name) else " ms"), *cells, *ratios])
         title, more = (": round trips / statements", []) if counted else ("", [": best peer", ": before"])
         text += f"\n{language}, {setting}{title}\n\n" + table(["workload", *systems, *more], lines)
     return text
@@ -77,12 +87,19 @@ def summary(results):
     settings = dict.fromkeys(result["setting"] for result in results)
     columns = [(language, setting) for language in LANGUAGES for setting in settings]
 
-    def cells(workload, peers):
+    def cells(workload, peers, ours="oncemq"):
         for language, setting in columns:
-            value = ratio(workload, groups[language, setting, False][workload], peers or PEERS[language])
+            value = ratio(workload, groups[language, setting, False][workload], peers or PEERS[language], ours)
             yield f"**{text_of(value)}**" if value and round(value, 2) < 1 else text_of(value)
 
     rows = [[title, *cells(name, None)] for name, title in TITLES.items()]
     for name in ("drain4", "drain32"):
         rows.append([f"{TITLES[name]}, against pg-boss with single jobs", *cells(name, ["pg-boss-single"])])
+    with_own_features = [name for peers in PEERS.values() for name in peers] + ["pg-boss-batch"]
+    for title, others in (
+        ("Drain in batches of 100, concurrency 4", with_own_features),
+        ("The same, against job queues that are batched by hand", ["river-by-hand", "graphile-by-hand"]),
+        ("The same, against a single handler", ["oncemq"]),
+    ):
+        rows.append([title, *cells("drain4", others, "oncemq-batch")])
     return table(["Workload", *(f"{LANGUAGES[language]}, {setting}" for language, setting in columns)], rows)

@@ -13,18 +13,19 @@ import sys
 import time
 from pathlib import Path
 
-from report import PEERS, RATES, details, summary
+from report import BATCHING, PEERS, RATES, details, summary
 from setting import Setting, run
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 CACHE = ROOT / ".cache/job-queues"
 
-TIMED = [*RATES, "latency", "chain", "fanout", "fanout-grouped"]
+TIMED = [*RATES, "latency", "chain", "fanout", "fanout-grouped", "backfill"]
 COUNTED = ["send", "send-grouped", "enqueue16", "drain4", "drain32", "latency", "fanout", "fanout-grouped", "idle"]
 BACKLOG = {"go": 4000, "node": 2500, "python": 800}
+BATCH_BACKLOG = {"go": 30_000, "node": 20_000, "python": 10_000}
+BACKFILL = 50_000
 LEFT_OUT = {
-    "oncemq-before": ("fanout",),
     "river": ("fanout", "drain"),
     "pg-boss": ("fanout", "drain", "latency", "chain"),
     "pg-boss-single": ("fanout", "enqueue", "latency", "chain"),
@@ -58,6 +59,8 @@ def build(language, name, checkout):
     home = CACHE / language
     shutil.copytree(HERE / language, home, dirs_exist_ok=True)
     if language == "go":
+        if not any((checkout / "oncesql").glob("*batch*.go")):
+            (home / "batch.go").unlink(missing_ok=True)  # that release has no batch handlers
         run("go", "mod", "edit", f"-replace=github.com/oncemq/oncemq={checkout}", cwd=home)
         run("go", "build", "-mod=mod", "-trimpath", "-buildvcs=false", "-o", name, cwd=home)
         return [home / name], ""
@@ -74,16 +77,30 @@ def build(language, name, checkout):
     return [home / "venv/bin/python", "-B", home / "main.py"], checkout / "python"
 
 
-def workloads_of(args, system, turn):
+def workloads_of(args, language, system):
     """A system plays no workload in which it takes seconds for what another setting does at once."""
     workloads = args.workloads or (COUNTED if args.count else TIMED)
-    left_out = () if args.count or (system == "oncemq-before" and turn == 0) else LEFT_OUT.get(system, ())
+    if system in BATCHING[language]:
+        return [name for name in workloads if name == "drain4"]
+    left_out = () if args.count else LEFT_OUT.get(system, ())
+    if not system.startswith("oncemq"):
+        left_out += ("backfill",)  # it measures a relay
     return [name for name in workloads if not name.startswith(left_out)]
+
+
+def play(setting, command, config, workloads):
+    """Yields a program's results. A backfill is a large fanout, of which only the relay's part counts."""
+    if usual := [name for name in workloads if name != "backfill"]:
+        yield from setting.play(command, {**config, "workloads": usual})
+    if "backfill" in workloads:
+        stored, ready = setting.play(command, {**config, "workloads": ["fanout"], "fanout": BACKFILL})
+        yield {**ready, "name": "backfill", "values": [BACKFILL * 1000 / (ready["values"][0] - stored["values"][0])]}
 
 
 def measure(args, setting, language, programs):
     """Yields the results of all rounds of a language."""
-    systems = [name for name in [*programs, *PEERS[language]] if not args.systems or name in args.systems]
+    everyone = [*programs, *PEERS[language], *BATCHING[language]]
+    systems = [name for name in everyone if not args.systems or name in args.systems]
     for turn in range(1 if args.count else args.rounds):
         for system in reversed(systems) if turn % 2 else systems:
             command, library = programs.get(system, programs["oncemq"])
@@ -92,14 +109,13 @@ def measure(args, setting, language, programs):
             config = {
                 "system": system,
                 "library": str(library),
-                "workloads": workloads_of(args, system, turn),
                 "seconds": args.seconds,
                 "gap": 0.105 if has_timer or args.count else 0.02,
-                "backlog": BACKLOG[language],
+                "backlog": (BATCH_BACKLOG if system in BATCHING[language] else BACKLOG)[language],
                 "fanout": 2000,
             }
             began = time.monotonic()
-            for result in setting.play(command, config):
+            for result in play(setting, command, config, workloads_of(args, language, system)):
                 yield {"language": language, "setting": setting.name, "system": system, **result}
             took = time.monotonic() - began
             print(f"{setting.name}, {language}, round {turn + 1}, {system}: {took:.0f} s", file=sys.stderr)
