@@ -3,9 +3,10 @@ package io.github.oncemq.spring;
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import jakarta.jms.Connection;
 import java.time.Duration;
-import java.util.function.IntSupplier;
+import java.util.function.Supplier;
 import org.springframework.core.InfrastructureProxy;
 import org.springframework.jms.connection.DelegatingConnectionFactory;
+import org.springframework.util.function.SingletonSupplier;
 
 /**
  * Gives each listener a connection of its own. After a failed commit, Spring closes that connection while the
@@ -29,12 +30,18 @@ class ListenerConnectionFactory extends DelegatingConnectionFactory implements I
         setTargetConnectionFactory(plain);
     }
 
-    /** Returns a factory for one listener, whose connections share the groups. It is abandoned with this one. */
-    ListenerConnectionFactory forListener(IntSupplier threads) {
+    /**
+     * Returns a factory for one listener, whose connections share the groups. It is abandoned with this one.
+     *
+     * <p>It asks for the threads only once, at the listener's start. The answer needs a lock of the container, and a
+     * running container that renews its connection would deadlock on that lock.
+     */
+    ListenerConnectionFactory forListener(Supplier<Integer> threads) {
+        Supplier<Integer> atStart = SingletonSupplier.of(threads);
         return new ListenerConnectionFactory(plain, keepsProducers) {
             @Override
             public Connection createConnection() {
-                return ListenerConnectionFactory.this.connect(threads.getAsInt());
+                return ListenerConnectionFactory.this.connect(atStart.get());
             }
         };
     }

@@ -6,6 +6,7 @@ import com.jayway.jsonpath.JsonPath;
 import io.github.oncemq.jms.OncemqConnectionFactory;
 import io.github.oncemq.jms.RetryLater;
 import io.github.oncemq.junit.OncemqCluster;
+import jakarta.jms.ConnectionFactory;
 import jakarta.jms.JMSContext;
 import jakarta.jms.JMSProducer;
 import java.time.Duration;
@@ -14,6 +15,8 @@ import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.IntConsumer;
 import java.util.function.IntFunction;
@@ -23,10 +26,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.jms.annotation.JmsListener;
+import org.springframework.jms.config.DefaultJmsListenerContainerFactory;
+import org.springframework.jms.listener.DefaultMessageListenerContainer;
 
 /** Tests that one customer's trouble holds up no other, with no setting. Each message is a number. */
 class SharingTest {
@@ -207,6 +213,49 @@ class SharingTest {
         });
         // Each thread pauses for 100 ms from its 21st call on, so one of them has made over ten pauses.
         assertThat(Duration.ofNanos(times.get(70) - times.get(0))).isGreaterThan(Duration.ofSeconds(1));
+    }
+
+    /** Its threads take the lock of the connection while they hold that of the life cycle, so a renewal must not. */
+    static final class LockingContainer extends DefaultMessageListenerContainer {
+        void renewWhileAThreadHoldsTheLifeCycle() throws Exception {
+            FutureTask<Void> renewal = new FutureTask<>(() -> {
+                obtainConnectionFactory().createConnection().close();
+                return null;
+            });
+            lifecycleLock.lock();
+            try {
+                new Thread(renewal).start();
+                renewal.get(30, TimeUnit.SECONDS);
+            } finally {
+                lifecycleLock.unlock();
+            }
+        }
+    }
+
+    @Test
+    void listenerRenewsItsConnectionWithoutADeadlock() {
+        LockingContainer container = new LockingContainer();
+        Applications.withJms(CLUSTER.uri()).withPropertyValues("queue=" + queue, "threads=2")
+                .withBean(Listener.class, () -> new Listener(calls::add))
+                .withBean("jmsListenerContainerFactory", DefaultJmsListenerContainerFactory.class, () -> {
+                    return new DefaultJmsListenerContainerFactory() {
+                        @Autowired
+                        void use(ConnectionFactory connections) {
+                            setConnectionFactory(connections);
+                        }
+
+                        @Override
+                        protected DefaultMessageListenerContainer createContainerInstance() {
+                            return container;
+                        }
+                    };
+                })
+                .run(context -> {
+                    container.renewWhileAThreadHoldsTheLifeCycle();
+                    send(0, 1, number -> null);
+                    awaitDepth(0);
+                });
+        assertThat(calls).containsExactly(0);
     }
 
     @Test
