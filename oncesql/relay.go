@@ -337,7 +337,7 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		for _, x := range batch {
 			confirmed[x.seq] = true
 		}
-		return l.do(ctx, func(ctx context.Context, q querier) error { return t.wrap(t.confirmBatch(ctx, q, batch)) })
+		return l.do(ctx, func(ctx context.Context, q querier) error { return t.wrap(t.confirmBatch(ctx, q, s, batch)) })
 	})
 	if err != nil || len(confirmed) == 0 {
 		return batch, err

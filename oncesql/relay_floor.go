@@ -14,7 +14,7 @@ const (
 	costlyPages = 1000
 	// A poll starts at the beginning after recheckReviews reviews, and one more for each recheckPages that it has cost.
 	recheckReviews = 5
-	recheckPages   = 10_000
+	recheckPages   = 1000
 )
 
 // firstNewSQL reads as a poll does, up to the first new row after a seq.
@@ -50,7 +50,7 @@ type floor struct {
 
 func (f *floor) isInUse() bool { return f.recheckIn > 0 }
 
-// review moves the floor, at most once a second. q is the transaction that has the relay's lock.
+// review moves the floor, about once a second. q is the transaction that has the relay's lock.
 func (f *floor) review(ctx context.Context, t *table, q querier) error {
 	if time.Now().Before(f.reviewAt) {
 		return nil
@@ -60,7 +60,7 @@ func (f *floor) review(ctx context.Context, t *table, q querier) error {
 	if f.recheckIn--; f.recheckIn <= 0 {
 		start = 0
 	}
-	plan, err := queryAll(ctx, q, oneText, t.sql("EXPLAIN (ANALYZE, BUFFERS) "+firstNewSQL), start)
+	plan, err := queryAll(ctx, q, oneText, t.sql("EXPLAIN (ANALYZE, BUFFERS, TIMING OFF) "+firstNewSQL), start)
 	if err != nil {
 		return err
 	}
@@ -72,9 +72,12 @@ func (f *floor) review(ctx context.Context, t *table, q querier) error {
 		}
 		f.recheckIn = recheckReviews + pages/recheckPages
 	}
-	if start < f.settled {
+	switch {
+	case start < f.settled && strings.Contains(plan[0], "actual rows=0"):
+		f.seq = f.settled
+	case start < f.settled:
 		err = queryRow(ctx, q, t.sql("SELECT LEAST(("+firstNewSQL+") - 1, ?)"), start, f.settled)(&f.seq)
-	} else if pages >= costlyPages && f.settled == f.drawn {
+	case pages >= costlyPages && f.settled == f.drawn:
 		err = f.draw(ctx, t, q)
 	}
 	if err != nil || f.settled == f.drawn {
@@ -110,7 +113,7 @@ func (f *floor) draw(ctx context.Context, t *table, q querier) (err error) {
 func (f *floor) settle(ctx context.Context, q querier) error {
 	open, err := queryAll(ctx, q, oneText, writersSQL)
 	if err == nil && !slices.ContainsFunc(open, func(w string) bool { return w == "" || slices.Contains(f.writers, w) }) {
-		f.settled = f.drawn
+		f.settled, f.reviewAt = f.drawn, time.Time{} // each poll is costly until the next review
 	}
 	return err
 }

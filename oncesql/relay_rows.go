@@ -3,7 +3,6 @@ package oncesql
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -126,7 +125,8 @@ func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []
 	if err != nil || len(unread) == 0 {
 		return batch, isFull, err
 	}
-	read := t.withSeqs("SELECT seq, message FROM {table} {by seq} WHERE seq ", slices.Collect(maps.Values(unread)))
+	isRead := func(x *row) bool { return unread[x.seq] == nil }
+	read := t.withSeqs("SELECT seq, message FROM {table} {by seq} WHERE ", s, slices.DeleteFunc(slices.Clone(batch), isRead))
 	messages, err := queryAll(ctx, q, func(x *row) []any { return []any{&x.seq, &x.encoded} }, read.Text, read.Args...)
 	for _, m := range messages {
 		unread[m.seq].encoded = m.encoded
@@ -136,13 +136,19 @@ func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []
 	return slices.DeleteFunc(batch, isGone), isFull, err
 }
 
-// withSeqs completes a template with a condition for the seq of at least one row. PostgreSQL gets the same text for any
-// rows, because a driver may prepare it.
-func (t *table) withSeqs(template string, rows []*row) statement {
+// amongSeqs suits both of PostgreSQL's indexes. If the table was last analyzed empty, "seq = ANY" can scan all of the
+// wrong one for each row. IS TRUE makes the list a hash table instead of a join.
+const amongSeqs = "blocked_address = ? AND seq BETWEEN ? AND ? " +
+	"AND (seq IN (SELECT unnest(string_to_array(?, ',')::bigint[]))) IS TRUE"
+
+// withSeqs completes a template with a condition for at least one row of s, in their order. PostgreSQL gets the same
+// text for any rows, because a driver may prepare it.
+func (t *table) withSeqs(template string, s selection, rows []*row) statement {
 	if t.dialect != postgres {
-		return statement{Text: t.outboxSQL(template) + "IN (" + seqList(rows) + ")"}
+		return statement{Text: t.outboxSQL(template) + "seq IN (" + seqList(rows) + ")"}
 	}
-	return statement{Text: t.outboxSQL(template + "= ANY (string_to_array(?, ',')::bigint[])"), Args: []any{seqList(rows)}}
+	args := []any{s.address, rows[0].seq, rows[len(rows)-1].seq, seqList(rows)}
+	return statement{Text: t.outboxSQL(template + amongSeqs), Args: args}
 }
 
 // nextBlocked returns the first address after the given one that has blocked rows, or "".
@@ -159,9 +165,10 @@ func (t *table) nextBlocked(ctx context.Context, q querier, after string) (strin
 const flipGroup = "UPDATE {table} SET blocked_group = IF(blocked_group IS NULL, order_key, NULL) WHERE seq = ?"
 
 // confirmBatch makes the commit wait until a standby has the batch, and leaves its rows as they are.
-func (t *table) confirmBatch(ctx context.Context, q querier, batch []*row) error {
+func (t *table) confirmBatch(ctx context.Context, q querier, s selection, batch []*row) error {
 	if t.dialect == postgres {
-		return writeAndUndo(ctx, q, t.sql(deleteWhere)+"IN ("+seqList(batch)+")")
+		const first = "blocked_address = %s AND seq = %d"
+		return writeAndUndo(ctx, q, t.sql(deleteWhere)+fmt.Sprintf(first, t.literal(s.address), batch[0].seq))
 	}
 	for range 2 {
 		if _, err := q.Exec(ctx, t.sql(flipGroup), batch[0].seq); err != nil {
@@ -186,7 +193,7 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 	}
 	for m, rows := range marks {
 		update := t.withSeqs("UPDATE {table} {by seq} SET blocked_address = ?, blocked_reason = ?, "+
-			"blocked_group = order_key WHERE blocked_reason <> ? AND seq ", rows)
+			"blocked_group = order_key WHERE blocked_reason <> ? AND ", s, rows)
 		update.Args = append([]any{m.address, m.reason, m.reason}, update.Args...)
 		if err := runSoon(ctx, q, update); err != nil {
 			return err
@@ -198,10 +205,10 @@ func (t *table) settleBatch(ctx context.Context, q querier, s selection, batch [
 	if t.dialect == mysql {
 		return t.deleteByKey(ctx, q, sent)
 	}
-	return runSoon(ctx, q, t.withSeqs(deleteWhere, sent))
+	return runSoon(ctx, q, t.withSeqs(deleteWhere, s, sent))
 }
 
-const deleteWhere = "DELETE FROM {table} WHERE seq "
+const deleteWhere = "DELETE FROM {table} WHERE "
 
 // deleteByKey looks up each row. With a list, even after FORCE INDEX, MariaDB may scan the table, and so wait for
 // uncommitted rows.
@@ -216,7 +223,7 @@ func (t *table) deleteByKey(ctx context.Context, q querier, rows []*row) error {
 		return err
 	}
 	for one := range slices.Chunk(rows, 1) {
-		if err := runSoon(ctx, q, t.withSeqs(deleteWhere, one)); err != nil {
+		if err := runSoon(ctx, q, t.withSeqs(deleteWhere, selection{}, one)); err != nil {
 			return err
 		}
 	}
