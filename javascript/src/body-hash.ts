@@ -17,7 +17,9 @@ const END = Buffer.of(0xff);
 
 /** sections has the message's encoded values, by section code. */
 export function bodyHash(sections: Map<number, Buffer>): string {
-  const value = new Values(bodyOf(sections) ?? Buffer.of(NULL)).next();
+  const body = bodyOf(sections) ?? Buffer.of(NULL);
+  if ((body[0] & 0xf0 | WIDE) === TEXT) return digest(body.subarray(body[0] & WIDE ? 5 : 2), 16); // it needs no copy
+  const value = new Values(body).next();
   if (value[0] === TEXT) return digest(value.subarray(5), 16);
   return digest(value[0] === NULL || sections.has(SEQUENCE) ? value.subarray(1, -1) : value, 16);
 }

@@ -7,6 +7,7 @@ import { newId, Parts } from "./identity.js";
 import { asMessage, type Message, type MessageFields } from "./message.js";
 import { Pool } from "./pool.js";
 import { checkAddress } from "./receiver.js";
+import type { BatchLimits } from "./receiver-batch.js";
 import { Replies, type ReplyQueue } from "./replies.js";
 import { encode, MAX_TTL } from "./sections.js";
 import { Retries } from "./retry.js";
@@ -141,6 +142,11 @@ export class Client {
    * stop. It throws Refused if the login or the subscription is refused.
    */
   consume<Body = unknown>(address: string, handler: Handler<Body>, options: ConsumeOptions = {}): Promise<void> {
+    return this.work(address, handler, options);
+  }
+
+  /** @internal Does consume. With limits, the handler's transaction has a batch, whose first message it gets. */
+  work<Body>(address: string, handler: Handler<Body>, options: ConsumeOptions, limits?: BatchLimits): Promise<void> {
     return this.#run(async () => {
       checkAddress(address);
       checkOptions(options, ["concurrency", "selector", "subscription", "durable", "onSubscribed", "signal"]);
@@ -153,11 +159,12 @@ export class Client {
       if (!Number.isInteger(concurrency) || concurrency < 1) throw new RangeError("concurrency must be 1 or more");
       const stopping = new Deadline(Infinity, signal, this.#stopping);
       const origin = subscription ? `${address}::${subscription}` : address;
-      const handle: Handler = (tx, message) => this.#pool.settings.spans.processing(origin, message, () =>
+      const handle: Handler = (tx, message) => this.#pool.settings.spans.processing(origin, (tx as Work).subjects, () =>
         callFor(this, () => handler(tx, message as Message<Body>)));
       const source = { address, selector, subscription };
       const running = new Running(concurrency, this.#pool.settings.onError);
-      const shared = { subscribed: 0, running, retries: new Retries(concurrency) };
+      const handlers = limits ? Math.max(concurrency, 2) : concurrency; // groups take turns only for several
+      const shared = { subscribed: 0, running, retries: new Retries(handlers), limits };
       const task = { source, handler: handle, concurrency, durable, stopping, onSubscribed, ...shared };
       this.#handlers.add(running);
       const workers = Array.from({ length: concurrency }, () => new Worker(this.#pool, task).run());

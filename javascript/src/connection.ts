@@ -38,6 +38,8 @@ export class Connection {
   /** The ID of the transaction whose rollback has ended the connection. */
   refusedCommit?: string;
   readonly #socket: Socket;
+  /** What takes the messages of each subscription, by its ID. */
+  readonly #subscribers = new Map<string, (headers: StompHeaders, body: Buffer) => void>();
   /** Where the sends of its latest commit go. */
   #addresses: string[] = [];
   #transactions = 0;
@@ -47,6 +49,7 @@ export class Connection {
   /** The node may take loginMs to answer the login. */
   constructor(readonly node: Node, settings: Settings, connectHeaders: StompHeaders, loginMs: number) {
     this.#socket = new Socket(node, settings.tls, (error) => this.#onSocketEnd(error));
+    this.#socket.onDelivery = (headers, body) => this.#subscribers.get(headers.subscription)?.(headers, body);
     this.stomp = new Client({
       webSocketFactory: () => this.#socket,
       stompVersions: new Versions([Versions.V1_2]),
@@ -124,9 +127,11 @@ export class Connection {
     }, id);
   }
 
-  /** Asks for a subscription's next message. With drain, it takes that request back unless a message is available. */
-  ask(subscription: string, drain: boolean): void {
-    this.#socket.send(`SEND\ndestination:$oncemq.next\nsubscription:${subscription}\noncemq-drain:${drain}\n\n\0`);
+  /** Asks for a subscription's next messages. With drain, it takes that request back, except for available ones. */
+  ask(subscription: string, drain: boolean, count = 1, receipt = ""): void {
+    const more = (count > 1 ? `oncemq-count:${count}\n` : "") + (receipt && `receipt:${receipt}\n`);
+    const target = `destination:$oncemq.next\nsubscription:${subscription}\n`;
+    this.#socket.send(`SEND\n${target}oncemq-drain:${drain}\n${more}\n\0`);
   }
 
   /** Sends a relay's report, if the node takes those. */
@@ -138,8 +143,14 @@ export class Connection {
   subscribe(
     address: string, headers: StompHeaders, onMessage: (headers: StompHeaders, body: Buffer) => void,
   ): Promise<StompHeaders> {
-    return this.request((receipt) =>
-      this.stomp.subscribe(address, (frame) => onMessage(frame.headers, this.#socket.body), { ...headers, receipt }));
+    this.#subscribers.set(headers.id, onMessage);
+    return this.request((receipt) => this.stomp.subscribe(address, () => {}, { ...headers, receipt }));
+  }
+
+  /** Ends a subscription, and waits until its messages are back. */
+  unsubscribe(id: string): Promise<unknown> {
+    this.#subscribers.delete(id);
+    return this.request((receipt) => this.stomp.unsubscribe(id, { receipt }));
   }
 
   /** Has write send a frame, and returns the headers of its RECEIPT. It throws if the connection ends first. */

@@ -1,4 +1,4 @@
-// What makes two messages the same. docs/reference/identity.md has the rule, and nothing here has any state.
+// What makes two messages the same. docs/reference/identity.md has the rule, whose result depends on no state.
 import * as crypto from "node:crypto";
 import { Reject } from "./errors.js";
 
@@ -6,6 +6,9 @@ import { Reject } from "./errors.js";
 export const ONWARD = "#from-";
 export const PREFIX = /^(?:(?:queue|topic):\/\/|\/(?:queue|topic)\/|jms\.(?:queue|topic)\.)/;
 const MAX_NOTES = 16;
+const MAX_NAMES = 1000;
+/** Most messages have the same few names. */
+const nameHashes = new Map<string, string>();
 /** It exists since Node.js 20.12, and takes half the time of createHash for a short text. */
 const { hash } = crypto as { hash?: (algorithm: string, content: string | Buffer) => string };
 
@@ -113,7 +116,9 @@ export function digest(content: string | Buffer, digits = 32): string {
 
 /** Returns the short form of an address or a queue. */
 export function hashName(name: string): string {
-  return digest(name, 12);
+  if (nameHashes.size >= MAX_NAMES) nameHashes.clear();
+  if (!nameHashes.has(name)) nameHashes.set(name, digest(name, 12));
+  return nameHashes.get(name) as string;
 }
 
 /** Returns the newest of all these notes, each once. */

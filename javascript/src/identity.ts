@@ -81,7 +81,7 @@ export class Parts {
 
   /** Returns what differs in a message that goes on under the ID that it was received with. */
   #onward(to: string, message: Message, origin: Origin, ownId?: string): Partial<Outgoing> {
-    const { working, recorded, lineage } = origin;
+    const { working, recorded, entry } = origin;
     const checked = checkedId(message) !== "";
     const id = ownId || checkedId(message) || inboxId(message);
     const part = ownId ? 0 : this.#number(nameOf(to), message, origin);
@@ -89,8 +89,8 @@ export class Parts {
     const onward = decide({ id, place: origin, to, working, recorded, checked, part, loose, kept: !!ownId });
     const trail = { ...origin.trail, notes: onward.notes };
     if (onward.id === id) return { trail };
-    if (onward.id && lineage) {
-      const [note, forget] = lineage.sends(onward.id);
+    if (onward.id && entry) {
+      const [note, forget] = entry.lineage.sends(onward.id);
       this.#undo.push(forget);
       trail.notes = withNotes(trail.notes.filter((each) => !each.startsWith("work:")), note);
     }

@@ -10,11 +10,12 @@ import { idOf, inboxId } from "./identity.js";
 import { Lineage } from "./lineage.js";
 import { type Message, ORIGIN } from "./message.js";
 import type { Origin } from "./origin.js";
-import { notUndone, type Query, runSoon, type Share, type Statement, WAIT_FOR_DISK } from "./sql-query.js";
+import { firstColumn, notUndone, type Query, runSoon, type Share, type Statement, WAIT_FOR_DISK } from "./sql-query.js";
 
 /** From here on, handled_at marks work of Go or Python that was committed in part. */
 const UNFINISHED = 1n << 62n;
 const ROW = "WHERE consumer = $1 AND id = $2";
+const EACH_ID = "unnest(string_to_array($2::text, ','))";
 const ADVICE = "if this message is no repeat, send it again with a new ID";
 
 interface Row {
@@ -22,9 +23,15 @@ interface Row {
   at: string;
 }
 
-/** Returns the values of the column consumer in ID rows and in place rows. */
-export function consumerKeys(consumer: string): [string, string] {
-  return [key(consumer), key(`${consumer}#places`)];
+/** The name of an inbox, and the values of the column consumer in its ID rows and its place rows. */
+export interface Consumer {
+  name: string;
+  ids: string;
+  places: string;
+}
+
+export function consumerOf(name: string): Consumer {
+  return { name, ids: key(name), places: key(`${name}#places`) };
 }
 
 /** Returns the text if a key column can hold it, and otherwise its hash. */
@@ -41,11 +48,10 @@ function rowNote(...row: string[]): string {
 export class Entry {
   readonly origin: Origin;
   readonly lineage: Lineage;
-  /** Names the message in those that its work adds to an outbox. */
-  readonly cause: string;
   /** Whether a restore may have undone an earlier attempt. */
   readonly #mayRepeat: boolean;
   readonly #id: string;
+  readonly #idHash: string;
   /** The name of the replay that it comes from, or empty. */
   readonly #replay: string;
   /** The hashes of its address, its first queue and its last one, and its position. */
@@ -58,7 +64,7 @@ export class Entry {
   #added?: number;
 
   /** It throws Reject if the message has no ID. A transaction that belongs to the program needs its mark. */
-  constructor(readonly table: string, consumer: string, message: Message, readonly mark?: Share["mark"]) {
+  constructor(readonly table: string, consumer: Consumer, message: Message, readonly mark?: Share["mark"]) {
     if (!message[ORIGIN]) throw new TypeError("an inbox takes only received messages");
     if (!idOf(message)) throw new Reject("the message has neither a duplicate ID nor an ID: its sender must set one");
     this.origin = message[ORIGIN];
@@ -70,16 +76,20 @@ export class Entry {
     const replay = message.properties.oncemq_replay;
     this.#replay = typeof replay === "string" ? replay : "";
     const { sentTo, first, here, position } = this.origin;
-    const [ids, places] = consumerKeys(consumer);
-    this.#place = [...[sentTo, first, here].map((name) => name && hashName(name)), position.toString(16)];
-    this.#idRow = [ids, key(this.#id)];
+    this.#idHash = digest(this.#id);
+    this.#place = [sentTo && hashName(sentTo), first && hashName(first), here && hashName(here), position.toString(16)];
+    this.#idRow = [consumer.ids, key(this.#id)];
     // Without an address, the row stands only for the message at its position, and so needs no hash of the body.
     const body = sentTo && `-${bodyHash(this.origin.sections)}`;
-    this.#placeRow = [places, [digest(this.#id), ...this.#place].join(".") + body];
-    this.cause = `${digest(this.#id, 16)} ${here}`;
+    this.#placeRow = [consumer.places, `${this.#idHash}.${this.#place.join(".")}${body}`];
     this.origin.inboxCalls++;
-    this.lineage = new Lineage(consumer, this.#id, this.origin);
+    this.lineage = new Lineage(consumer.name, this.#id, this.origin);
     this.#mayRepeat = Boolean(this.#replay || message.redelivered || this.origin.expired || this.lineage.time);
+  }
+
+  /** Names the message in those that its work adds to an outbox. */
+  get cause(): string {
+    return `${this.#idHash.slice(0, 16)} ${this.origin.here}`;
   }
 
   /** Returns the note that names the message's own row. */
@@ -93,8 +103,29 @@ export class Entry {
   }
 
   /** Returns the first statement of claim, which the caller may run earlier. Without one, a check must come first. */
-  opening(): Statement | undefined {
-    return this.#id.includes(ONWARD) ? undefined : this.#addBoth();
+  static opening(entries: Entry[]): Statement | undefined {
+    return entries.some((each) => each.#id.includes(ONWARD)) ? undefined : Entry.#adding(entries);
+  }
+
+  /** Several ID rows are added in the order of their bytes, so that batches with the same messages do not deadlock. */
+  static #adding(entries: Entry[]): Statement {
+    const [first] = entries;
+    if (entries.length === 1) return first.#addBoth(); // the server plans that faster
+    const insert = `INSERT INTO ${first.table} (consumer, id, handled_at)`;
+    const rows = entries.map((each) => `${JSON.stringify(each.#idRow[1])}:"${each.#placeRow[1]}"`);
+    return {
+      text: `WITH given AS (SELECT * FROM json_each_text($1::text::json) WITH ORDINALITY AS g (id, place, n)),
+        own AS (${insert} SELECT $2::text, id, $3::bigint FROM given WHERE (SELECT ${WAIT_FOR_DISK})
+          ORDER BY id COLLATE "C" ON CONFLICT DO NOTHING RETURNING id),
+        side AS (${insert} SELECT $4::text, place, $3::bigint FROM given WHERE id IN (TABLE own) IS TRUE
+          ON CONFLICT DO NOTHING RETURNING id)
+        SELECT n::text, (id IN (TABLE own))::int::text AS added FROM given WHERE place NOT IN (TABLE side)`,
+      values: [`{${rows.join()}}`, first.#idRow[0], Date.now(), first.#placeRow[0]],
+      onRows: (known) => {
+        for (const each of entries) each.#added = 2;
+        for (const { n, added } of known as Record<string, string>[]) entries[Number(n) - 1].#added = Number(added);
+      },
+    };
   }
 
   #addBoth(): Statement {
@@ -108,14 +139,32 @@ export class Entry {
     };
   }
 
-  /** Adds the rows and returns true, unless the message was handled before. It throws Reject if that is unknown. */
-  async claim(query: Query): Promise<boolean> {
-    this.#query = query;
-    if (this.#added === undefined) {
-      await this.#checkReturn(this.#id);
-      const { text, values } = this.#addBoth();
-      this.#added = (await query(text, values)).length;
+  /**
+   * Adds the rows, and returns the entries whose messages were not handled before. It throws Reject if that is unknown
+   * for one. Their IDs must differ.
+   */
+  static async claim(query: Query, entries: Entry[]): Promise<Entry[]> {
+    for (const each of entries) each.#query = query;
+    if (entries[0].#added === undefined) {
+      for (const each of entries) {
+        if (each.#id.includes(ONWARD)) await each.#checkReturn(each.#id);
+      }
+      const { text, values, onRows } = Entry.#adding(entries);
+      onRows?.(await query(text, values));
     }
+    const fresh = [];
+    for (const each of entries) {
+      if (each.#isOrdinary() || await each.#claim()) fresh.push(each);
+    }
+    return fresh;
+  }
+
+  /** Returns whether the message is new, and needs only the two rows that it has. */
+  #isOrdinary(): boolean {
+    return this.#added === 2 && !this.#replay && this.lineage.earlier.length === 0 && !this.origin.mayBeBack(this.#id);
+  }
+
+  async #claim(): Promise<boolean> {
     if (this.#added === 0) {
       if (await this.#wasHandled()) {
         await this.#checkSends();
@@ -125,7 +174,7 @@ export class Entry {
     }
     await this.#checkOrder();
     await this.#followLineage();
-    if (this.#added < 2 && !await this.#insert(this.#placeRow)) { // clean has deleted only the ID row
+    if (this.#added !== 2 && !await this.#insert(this.#placeRow)) { // clean has deleted only the ID row
       await this.#wasHandled();
       await this.#touch(this.#placeRow);
     }
@@ -170,33 +219,51 @@ export class Entry {
     return !isNew;
   }
 
-  /** Records which messages of the work count. It throws Reject if the inbox has handled another. */
-  async closeWork(): Promise<void> {
-    if (!this.#mayRepeat) return;
+  /** Records which messages of each work count. It throws Reject if the inbox has handled another. */
+  static async closeWork(entries: Entry[]): Promise<void> {
+    const repeats = entries.filter((each) => each.#mayRepeat);
+    const [first] = repeats;
+    if (!first) return;
+    const lockOf = (each: Entry) => each.#workRow(each.lineage.name)[1];
+    const { text, values } = first.#inserting(EACH_ID, [first.#placeRow[0], repeats.map(lockOf).sort().join()]);
+    const added = new Set(firstColumn(await first.#query(`${text} RETURNING id`, values)));
+    const done: string[] = [];
+    for (const each of repeats) {
+      if (!added.delete(lockOf(each))) await each.#checkSteps();
+      done.push(`${each.lineage.name}.done`);
+    }
+    const sent = repeats.flatMap(({ lineage }) => [...lineage.sent]);
+    await first.#addSteps(done);
+    if (sent.length > 0) await first.#addSteps(sent, Date.now() + 1); // so that clean deletes them last
+  }
+
+  /** Compares the work with an earlier attempt's. */
+  async #checkSteps(): Promise<void> {
     const { name, sent } = this.lineage;
     const done = `${name}.done`;
-    const known = [...(await this.#lockWork(name)).keys()];
+    const known = [...(await this.#lockKnownWork(name)).keys()];
     if (known.includes(done)) { // they are left over from another message with the same ID
       for (const each of [done, ...known]) await this.#touch(this.#workRow(each));
     } else if (known.some((step) => !sent.has(step))) {
       throw this.#reject("has sent a message in an earlier attempt, and that has been handled: " +
         "if the attempt had only put this message off, remove the dead letter");
     }
-    await this.#addSteps([done]);
-    if (sent.size > 0) await this.#addSteps([...sent], Date.now() + 1); // so that clean deletes them last
   }
 
   /** Adds rows of work whose lock it has. */
   #addSteps(steps: string[], at?: number): Promise<void> {
     const ids = steps.map((step) => this.#workRow(step)[1]).join();
-    const { text, values } = this.#inserting("unnest(string_to_array($2::text, ','))", [this.#placeRow[0], ids], at);
+    const { text, values } = this.#inserting(EACH_ID, [this.#placeRow[0], ids], at);
     return runSoon(this.#query, text, values);
   }
 
   /** Returns the times of the work's other rows, by step. */
   async #lockWork(name: string): Promise<Map<string, string>> {
+    return await this.#insert(this.#workRow(name)) ? new Map() : this.#lockKnownWork(name);
+  }
+
+  async #lockKnownWork(name: string): Promise<Map<string, string>> {
     const row = this.#workRow(name);
-    if (await this.#insert(row)) return new Map();
     for (const lock of await this.#select(`${ROW} FOR UPDATE`, row)) this.#checkFinished(lock);
     await this.#touch(row);
     return new Map((await this.#rowsBelow(row[1])).map(({ id, at }) => [id.replace("work.", ""), at]));
@@ -234,7 +301,7 @@ export class Entry {
   /** The lock is also a write, so the commit for a repeat waits until a synchronous standby has the earlier work. */
   async #wasHandled(): Promise<boolean> {
     const [row] = await this.#select(`${ROW} FOR UPDATE`, this.#idRow);
-    const places = await this.#rowsBelow(digest(this.#id));
+    const places = await this.#rowsBelow(this.#idHash);
     if (places.length > 0) return this.#isAmong(places);
     if (row) {
       this.#checkFinished(row);

@@ -2,7 +2,7 @@
 import { currentCall } from "./caller.js";
 import { type Database, type DatabasePool, guarded, type InboxConnection } from "./database.js";
 import { BadHandler, checkOptions, checkResult, describe, Reject, RetryLater, WENT_ON } from "./errors.js";
-import { consumerKeys, Entry } from "./inbox-rows.js";
+import { type Consumer, consumerOf, Entry } from "./inbox-rows.js";
 import type { Message } from "./message.js";
 import { isTransient, sqlState } from "./sql-errors.js";
 import { borrow, firstAnswer, READ_ONLY, rollBack } from "./sql-pool.js";
@@ -12,7 +12,7 @@ import { type Transaction, Work } from "./transaction.js";
 
 /** Stores each message's ID in the SQL transaction of its work, to recognize a redelivery. */
 export class Inbox {
-  readonly #consumer: string;
+  readonly #consumer: Consumer;
   readonly #table: string;
   readonly #isNamed: boolean;
 
@@ -24,10 +24,10 @@ export class Inbox {
    */
   constructor(consumer: string, options: { table?: string } = {}) {
     checkOptions(options, ["table"]);
-    this.#consumer = consumer;
     this.#table = checkTable(options.table ?? "oncemq_inbox");
     this.#isNamed = Boolean(options.table);
     if (typeof consumer !== "string") throw new TypeError("the consumer must be a name");
+    this.#consumer = consumerOf(consumer);
   }
 
   /** Returns the statements that create the table, for a migration tool. They end without a semicolon. */
@@ -65,7 +65,7 @@ export class Inbox {
       tx.inboxCalls++;
       try {
         const entry = this.entryOf(message);
-        await inTransaction(pool, (db) => this.once(queryOf(db), entry, () => guarded(db, async (guard) => {
+        await inTransaction(pool, (db) => this.once(queryOf(db), [entry], () => guarded(db, async (guard) => {
           checkResult(await work(guard, message));
           tx.checkUse();
         })));
@@ -80,19 +80,18 @@ export class Inbox {
     return new Entry(this.#table, this.#consumer, message, mark);
   }
 
-  /** @internal Calls work in the open transaction of query, unless the message was handled before. */
-  async once(query: Query, entry: Entry, work: () => Promise<void>): Promise<void> {
-    if (!await entry.claim(query).catch(retryLater)) return;
-    noteCause(entry);
-    entry.origin.working = entry.note();
-    entry.origin.lineage = entry.lineage;
+  /** @internal Calls work in the open transaction of query, with the entries whose messages were not handled before. */
+  async once(query: Query, entries: Entry[], work: (fresh: Entry[]) => Promise<void>): Promise<void> {
+    const fresh = await Entry.claim(query, entries).catch(retryLater);
+    if (fresh.length === 0) return;
+    if (fresh.length === 1) noteCause(fresh[0]);
+    for (const entry of fresh) entry.origin.entry = entry;
     try {
-      await work();
+      await work(fresh);
     } finally {
-      entry.origin.working = "";
-      entry.origin.lineage = undefined;
+      for (const { origin } of fresh) origin.entry = undefined;
     }
-    await entry.closeWork();
+    await Entry.closeWork(fresh);
   }
 
   /**
@@ -103,8 +102,8 @@ export class Inbox {
   async record(db: Database | QueryFunction, message: Message): Promise<boolean> {
     const { query, mark } = await joinTransaction(db, this.#table);
     const entry = this.entryOf(message, mark);
-    if (!await entry.claim(query)) return false;
-    await entry.closeWork();
+    if ((await Entry.claim(query, [entry])).length === 0) return false;
+    await Entry.closeWork([entry]);
     noteCause(entry);
     entry.origin.recorded.push(entry.note());
     return true;
@@ -116,7 +115,7 @@ export class Inbox {
    * history that you might replay.
    */
   async clean(pool: Database, before: Date): Promise<number> {
-    const [ids, places] = consumerKeys(this.#consumer);
+    const { ids, places } = this.#consumer;
     const deleted = await this.#deleteOld(pool, ids, before);
     await this.#deleteOld(pool, places, before); // last, because an ID without places looks like an old one
     return deleted;

@@ -10,8 +10,6 @@ const FORM = /^work:\w+:(\w*):(\w+):(own|new):(\d{1,18}):((?:\w{16}[#\w-]{0,20}\
 
 /** One attempt of an inbox to handle a message. A step is the name of such work, a dot, and the key of a message. */
 export class Lineage {
-  /** It is equal in all attempts, also for a replayed copy. */
-  readonly name: string;
   /** The steps that have led to the message, oldest first, and the time of the last in ms since 1970. */
   readonly earlier: string[] = [];
   readonly time: number = 0;
@@ -19,25 +17,34 @@ export class Lineage {
   readonly isCut: boolean = false;
   /** The steps of the messages that the work has sent. */
   readonly sent = new Set<string>();
+  #name?: string;
+  readonly #inboxCalls: number;
   readonly #inbox: string;
   readonly #queue: string;
   /** Whether a program has chosen the ID of an earlier step, so that other work may send it too. */
   readonly #followsOwnId: boolean = false;
 
-  constructor(consumer: string, id: string, origin: Origin) {
-    const { sentTo, first, here, expired, trail, inboxCalls } = origin;
-    const mark = id.match(NEW_WORK)?.[0] ?? "";
-    const place = expired ? `${here} ${here}` : `${sentTo} ${first}`; // a retry queue does not count
-    this.name = digest(`${id.replace(NEW_WORK, "")} ${place} ${inboxCalls}`, DIGITS) + mark;
+  constructor(consumer: string, readonly id: string, readonly origin: Origin) {
+    this.#inboxCalls = origin.inboxCalls;
     this.#inbox = hashName(consumer);
-    this.#queue = hashName(here);
-    const note = trail.notes.find((each) => each.startsWith(startOf(id)));
+    this.#queue = hashName(origin.here);
+    const note = origin.notes.find((each) => each.startsWith(startOf(id)));
+    if (!note) return;
     const [, inbox, queue, kind, time, steps] = FORM.exec(`${note},`) ?? [];
     if (!steps || inbox !== this.#inbox && queue !== this.#queue) return;
     this.earlier = steps.split(",").slice(0, -1).map((step) => shiftMark(step, markOf(id)));
     this.time = Number(time);
     this.#followsOwnId = kind === "own";
     this.isCut = this.earlier.length >= MAX_STEPS - 1;
+  }
+
+  /** It is equal in all attempts, also for a replayed copy. It is made on demand, because most work needs none. */
+  get name(): string {
+    if (this.#name) return this.#name;
+    const { id, origin: { sentTo, first, here, expired } } = this;
+    const mark = id.match(NEW_WORK)?.[0] ?? "";
+    const place = expired ? `${here} ${here}` : `${sentTo} ${first}`; // a retry queue does not count
+    return this.#name = digest(`${id.replace(NEW_WORK, "")} ${place} ${this.#inboxCalls}`, DIGITS) + mark;
   }
 
   /** Notes that the work sends a message with a new ID. Returns its note, and what to call if the send fails. */
@@ -67,5 +74,5 @@ function shiftMark(step: string, by: number): string {
 
 /** Ties a note to an ID, so that a copy with a new ID is free of it. */
 function startOf(id: string): string {
-  return `work:${hashName(id.split(ONWARD, 1)[0].replace(NEW_WORK, ""))}:`;
+  return `work:${digest(id.split(ONWARD, 1)[0].replace(NEW_WORK, ""), 12)}:`;
 }

@@ -42,9 +42,8 @@ export class Origin {
   readonly trail: Trail;
   /** By address, the hash of each part that was sent on. */
   readonly sent = new Map<string, string[]>();
-  /** While an inbox's function runs, the note of its inbox's row, and its lineage. */
-  working = "";
-  lineage?: { sends(id: string): [note: string, undo: () => void] };
+  /** While an inbox's function runs, its entry there. */
+  entry?: { note(): string; lineage: { sends(id: string): [note: string, undo: () => void] } };
   /** The notes of the rows that Inbox.record has added for it. */
   readonly recorded: string[] = [];
   /** How often inboxes have been given it, as for two databases. */
@@ -80,6 +79,11 @@ export class Origin {
   mayBeBack(id: string): boolean {
     if (this.expired) return true;
     return id.includes(ONWARD) && this.trail.notes.some((note) => note.startsWith(suffixNote(id, this.here)));
+  }
+
+  /** While an inbox's function runs, the note of its inbox's row. */
+  get working(): string {
+    return this.entry?.note() ?? "";
   }
 
   get notes(): string[] {

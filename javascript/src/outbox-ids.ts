@@ -1,5 +1,6 @@
 // The duplicate IDs of the messages that a service's handler sends.
 import { randomUUID } from "node:crypto";
+import { inspect } from "node:util";
 import { digest, withNotes } from "./decide.js";
 import type { Entry } from "./inbox-rows.js";
 import { jsonMessage } from "./json.js";
@@ -7,12 +8,27 @@ import type { Message } from "./message.js";
 import { deathsOf } from "./origin.js";
 import { encode } from "./sections.js";
 
+/** A message whose handler sends. In a unit test it has no entry in the inbox. */
+export interface Cause {
+  message: Message;
+  entry?: Entry;
+  /** They are made on demand, because many handlers send nothing. */
+  ids?: WorkIds;
+}
+
+/** Returns the message that a send names, or undefined for the whole batch. Otherwise it throws TypeError. */
+export function causeAmong(causes: Cause[], name: unknown): Cause | undefined {
+  if (name === "batch") return undefined;
+  if (typeof name === "number" && causes[name]) return causes[name];
+  throw new TypeError(`a batch handler's send has the cause ${inspect(name)}: pass { cause: i } with the index of ` +
+    `its message, from 0 to ${causes.length - 1}, or { cause: "batch" } if it belongs to the whole batch`);
+}
+
 /**
  * If a database is restored and the work is done again, the same messages get the same IDs. Other content always gets
  * another ID, so it is never skipped.
  */
 export class WorkIds {
-  /** It is made on demand, because many handlers send nothing. */
   #work?: string;
   /** By the hash of a content, how often it was sent. */
   readonly #counts = new Map<string, number>();

@@ -7,7 +7,7 @@ import { checkOptions } from "./errors.js";
 import { checkedId, Parts } from "./identity.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
 import { Claim } from "./outbox-claim.js";
-import type { WorkIds } from "./outbox-ids.js";
+import { type Cause, causeAmong, WorkIds } from "./outbox-ids.js";
 import { orderKey } from "./outbox-locks.js";
 import { type NewRow, type Owner, Writer } from "./outbox-writer.js";
 import { checkAddress } from "./receiver.js";
@@ -47,15 +47,23 @@ export interface Blockage {
 }
 
 /** One of many sends, as the arguments of a single one. */
-export type SendArguments = readonly [address: string, value: unknown, fields?: MessageFields];
+export type SendArguments<Fields = MessageFields> = readonly [address: string, value: unknown, fields?: Fields];
+
+/** The fields of a service's send. */
+export interface SendFields extends MessageFields {
+  /** A batch handler, and no other, names the index of the message that has caused the send, or the whole batch. */
+  cause?: number | "batch";
+}
 
 /** @internal How messages are added. */
 export interface Adding {
   messageOf: (value: unknown, fields?: MessageFields) => Message;
-  /** The message belongs to a handler's work, which gives it its lineage and its default ID. */
-  ids?: WorkIds;
+  /** The messages of the handler that sends. A cause gives a message its lineage and its default ID. */
+  causes?: Cause[];
+  /** Whether each send names its cause in its fields. */
+  isBatch?: boolean;
   /** That of a service's transaction, which lets no statement outlast it, and makes its commit wait for the disk. */
-  writer?: Writer;
+  writer?: Pick<Writer, "write">;
   /** Creates the table if that is missing. */
   create?: () => Promise<void>;
   /** It gets the address, by the row's bytes. */
@@ -158,12 +166,18 @@ export class Outbox {
     const store = async () => {
       for (const send of sends) {
         if (!Array.isArray(send)) throw new TypeError("each send must be an array of an address, a value and fields");
-        const [to, content, fields] = send as SendArguments;
+        const [to, content, given] = send as SendArguments<SendFields>;
+        const { cause: name, ...others } = how.isBatch && given || {};
+        const cause = how.isBatch ? causeAmong(how.causes ?? [], name) : how.causes?.[0];
+        const fields = how.isBatch ? others : given;
         checkAddress(to);
-        void this.#spans.sending(to, how.messageOf(content, fields), (traced) => {
-          rows.push(rowOf(to, traced, fields?.duplicateId, how));
-          return stored;
-        });
+        void this.#spans.causedBy(how.isBatch ? cause?.message : undefined, () =>
+          this.#spans.sending(to, how.messageOf(content, fields), (traced) => {
+            const row = rowOf(to, traced, fields?.duplicateId, cause);
+            how.rows?.set(row.sections, to);
+            rows.push(row);
+            return stored;
+          }));
       }
       if (rows.length === 0) return;
       // Each call inserts after as many statements as any other, so concurrent calls keep their order on a connection.
@@ -216,8 +230,8 @@ export class Outbox {
 }
 
 /** passedId is the duplicate ID among the fields of the call. */
-function rowOf(address: string, given: Message, passedId: string | undefined, how: Adding): NewRow & { id: string } {
-  const { ids, rows } = how;
+function rowOf(address: string, given: Message, passedId: string | undefined, by?: Cause): NewRow & { id: string } {
+  const ids = by?.entry && (by.ids ??= new WorkIds(by.entry, by.message.redelivered));
   if (given.ttl && given.delay && given.ttl <= given.delay) {
     throw new RangeError("the message would expire before it is due: make its ttl longer than its delay");
   }
@@ -231,7 +245,6 @@ function rowOf(address: string, given: Message, passedId: string | undefined, ho
     return encode({ message, to: address, trail: { ...trail, notes, via: undefined, inventedId, cause } });
   });
   const sections = parts.add(address, { ...given, duplicateId: id }, id);
-  rows?.set(sections, address);
   return { id, sections, order: orderKey(`${address}\0${given.groupId || id}`), isGrouped: Boolean(given.groupId) };
 }
 

@@ -9,6 +9,8 @@ import { brokerDelay } from "./retry.js";
 import { decode } from "./sections.js";
 
 const MAX_ERROR = 1024; // the broker keeps no more
+/** How long a message may wait in a worker for the ones before it. Another worker can then have it. */
+export const AHEAD_MS = 2000;
 
 export interface Source {
   address: string;
@@ -23,6 +25,8 @@ export interface Delivery {
   receiver: Receiver;
   headers: Record<string, string>;
   message: Message;
+  /** The later messages that run with it, in a batch. */
+  others?: Delivery[];
 }
 
 /** Throws unless a program may use the address. */
@@ -45,7 +49,8 @@ export class Receiver {
   isPrivate = false;
   /** The ms for which the queue lets it hold a message. */
   settleTimeout = Infinity;
-  readonly #id = String(++lastId);
+  protected readonly id = String(++lastId);
+  protected wake = () => {};
   readonly #pool: Pool;
   /** The headers of the deliveries that have gone back with a delay. */
   readonly #postponed = new WeakSet<object>();
@@ -55,49 +60,61 @@ export class Receiver {
   /** Whether it has given the latest message back by itself. */
   #skipped = false;
   #arrived?: Delivery;
-  #wake = () => {};
 
   /** handlers is the concurrency of its worker, or 0 for a plain receiver. The broker lets workers share the groups. */
-  constructor(readonly connection: Connection, readonly source: Source, pool: Pool, readonly handlers = 0) {
+  constructor(
+    readonly connection: Connection, readonly source: Source, pool: Pool, readonly handlers = 0, maxBytes = 0,
+  ) {
     const { address, selector = "", subscription, isTopic = Boolean(subscription) } = source;
     const kind = isTopic && { "subscription-type": "MULTICAST" };
     const shared = subscription && { "x-queue-name": subscription, durable: "true" };
     const worker = handlers > 0 && { "oncemq-handlers": String(handlers) };
-    const headers = { id: this.#id, ack: "client-individual", selector, ...kind, ...shared, ...worker };
+    const batches = maxBytes > 0 && { "oncemq-max-bytes": String(maxBytes) };
+    const headers = { id: this.id, ack: "client-individual", selector, ...kind, ...shared, ...worker, ...batches };
     this.#pool = pool;
-    this.ready = connection.subscribe(address, headers, (...frame) => this.#onMessage(...frame)).then((answer) => {
+    this.ready = connection.subscribe(address, headers, (...frame) => this.onMessage(...frame)).then((answer) => {
       this.isPrivate = answer.destination.startsWith("/topic/") && !subscription && !address.includes("::");
       this.settleTimeout = Number(answer["oncemq-settle-timeout"]) || Infinity;
     });
   }
 
-  #onMessage(headers: Record<string, string>, body: Buffer): void {
-    const { address, subscription } = this.source;
+  protected onMessage(headers: Record<string, string>, body: Buffer): void {
     this.#asked = false;
-    this.#wake();
+    this.wake();
     if (headers.browser === "end") {
       this.#draining = false;
       return;
     }
-    try {
-      const message = decode(headers, body, subscription ? `${address}::${subscription}` : address);
+    const message = this.decode(headers, body);
+    if (message instanceof Reject) this.refuse(headers, message);
+    else {
       const delivery = { receiver: this, headers, message };
       const failure = this.#pool.refusedReplies.take(delivery);
       if (failure) this.giveBack(headers, failure);
       else this.#arrived = delivery;
-    } catch (cause) {
-      const error = new Reject(`the JavaScript client cannot decode a message of ${address}: ${describe(cause)}`);
-      this.#pool.settings.onError(error);
-      this.giveBack(headers, error);
     }
     this.#skipped = !this.#arrived;
+  }
+
+  protected decode(headers: Record<string, string>, body: Buffer): Message | Reject {
+    const { address, subscription } = this.source;
+    try {
+      return decode(headers, body, subscription ? `${address}::${subscription}` : address);
+    } catch (cause) {
+      return new Reject(`the JavaScript client cannot decode a message of ${address}: ${describe(cause)}`);
+    }
+  }
+
+  protected refuse(headers: Record<string, string>, error: Reject): void {
+    this.#pool.settings.onError(error);
+    this.giveBack(headers, error);
   }
 
   /** Asks for the next message, unless it has done so. */
   ask(): void {
     if (this.#asked || this.#arrived) return;
     this.#asked = true;
-    this.connection.ask(this.#id, false);
+    this.connection.ask(this.id, false);
   }
 
   /** Takes back the request of ask, and returns any message to its queue. It never throws. */
@@ -115,7 +132,7 @@ export class Receiver {
     this.ask();
     while (!this.#arrived && !deadline.passed) {
       this.ask();
-      await this.#change(deadline);
+      await this.change(deadline);
     }
     return this.#take();
   }
@@ -126,15 +143,15 @@ export class Receiver {
       if (this.#skipped) this.ask();
       this.#skipped = false;
       this.#draining = true;
-      this.connection.ask(this.#id, true);
-      while (this.#draining) await this.#change();
+      this.connection.ask(this.id, true);
+      while (this.#draining) await this.change();
     } while (this.#skipped);
     return this.#take();
   }
 
-  async #change(deadline?: Deadline): Promise<void> {
+  protected async change(deadline?: Deadline): Promise<void> {
     const wait = new Deadline(Infinity, deadline, this.connection.ended);
-    this.#wake = () => wait.pass("a frame has arrived");
+    this.wake = () => wait.pass("a frame has arrived");
     await new Promise<void>((resolve) => wait.onPassed(resolve));
     wait.release();
     if (this.connection.ended.passed) throw this.connection.ended.reason;
@@ -150,26 +167,25 @@ export class Receiver {
   /** Returns a message to its queue. That counts a failure if there is an error that the message may have caused. */
   giveBack(headers: Record<string, string>, error?: Error): void {
     if (this.connection.ended.passed) return;
-    const { ack } = headers;
     const pauses = error && (this.handlers > 0 ? isBlameless(error) : error instanceof RetryLater);
     const delay = pauses ? brokerDelay(headers, this.handlers, error) : 0;
     if (delay > 0) return this.postpone(headers, delay, describe(error));
     if (!error || isBlameless(error)) {
       const reason = error instanceof RetryLater ? asHeader(describe(error)) : "";
-      return this.connection.stomp.nack(ack, this.#id, { "oncemq-release": "true", "oncemq-error": reason });
+      return this.nack(headers, { "oncemq-release": "true", "oncemq-error": reason });
     }
     const text = error instanceof Reject ? describe(error) : `${error.name}: ${describe(error)}`;
-    this.connection.stomp.nack(ack, this.#id, {
-      requeue: String(!(error instanceof Reject)),
-      "oncemq-error": asHeader(text),
-    });
+    this.nack(headers, { requeue: String(!(error instanceof Reject)), "oncemq-error": asHeader(text) });
+  }
+
+  protected nack({ ack }: Record<string, string>, outcome: Record<string, string>): void {
+    if (!this.connection.ended.passed) this.connection.stomp.nack(ack, this.id, outcome);
   }
 
   /** Returns a message, which then waits in the broker. It must have come with the header oncemq-serial. */
   postpone(headers: Record<string, string>, ms: number, reason: string): void {
     if (this.connection.ended.passed) return;
-    const delay = { "oncemq-retry-after": String(Math.ceil(ms)), "oncemq-error": asHeader(reason) };
-    this.connection.stomp.nack(headers.ack, this.#id, delay);
+    this.nack(headers, { "oncemq-retry-after": String(Math.ceil(ms)), "oncemq-error": asHeader(reason) });
     this.#postponed.add(headers);
   }
 
@@ -179,8 +195,8 @@ export class Receiver {
   }
 
   /** Returns a request to its queue, and asks for none with its reply address for a few seconds. */
-  bypassCaller({ ack }: Record<string, string>): void {
-    if (!this.connection.ended.passed) this.connection.stomp.nack(ack, this.#id, { "oncemq-bypass-caller": "true" });
+  bypassCaller(headers: Record<string, string>): void {
+    this.nack(headers, { "oncemq-bypass-caller": "true" });
   }
 
   /** Ends the subscription, and waits for up to ms until its messages are back. It never throws. */
@@ -196,7 +212,7 @@ export class Receiver {
 
   async #close(ms: number): Promise<void> {
     const { connection } = this;
-    const answer = connection.request((receipt) => connection.stomp.unsubscribe(this.#id, { receipt }));
+    const answer = connection.unsubscribe(this.id);
     await new Deadline(ms).during((limit) => limit.race(answer)).catch((error) => connection.abandon(error));
   }
 }

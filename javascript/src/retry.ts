@@ -1,9 +1,12 @@
 // When a message is tried again after an error that counts no failure, and where it waits.
 import { backOff } from "./deadline.js";
 import { describe, RetryAfter } from "./errors.js";
+import { type Message, ORIGIN } from "./message.js";
 
 export const LONGEST_PAUSE_MS = 5000;
 const REMEMBERED = 1000;
+/** The annotations of a message that has gone back with an error: at once, and with a delay. */
+const REASONS = ["x-opt-oncemq-retry-reason", "x-opt-oncemq-last-error"];
 /** After so many such errors in a row, the workers conclude that every message fails. */
 const FEW_ERRORS = 20;
 /** The pause after each further one. If it grew, a batch of failing messages would hold up the others for minutes. */
@@ -51,6 +54,12 @@ export class Retries {
     const { due = 0, reason = "" } = this.#pending.get(key) ?? {};
     if (mayWait(headers, this.handlers)) this.#pending.delete(key);
     return { ms: due - performance.now(), reason };
+  }
+
+  /** Returns whether a message has failed before, with or without being counted. */
+  hasFailed(headers: Headers, { deliveryCount, redelivered, [ORIGIN]: origin }: Message): boolean {
+    if (deliveryCount > 0 || !redelivered) return deliveryCount > 0;
+    return REASONS.some((name) => name in Object(origin?.annotations)) || this.#pending.has(headers["oncemq-position"]);
   }
 
   /** Notes an attempt that has ended in any other way. */

@@ -32,7 +32,7 @@ function keyOf({ headers, message }: Delivery): string {
 }
 
 export class Running {
-  readonly #calls = new Map<string, Call>();
+  readonly #calls = new Map<string | Delivery, Call>();
 
   constructor(readonly concurrency: number, readonly report: (error: Error) => void) {}
 
@@ -48,7 +48,7 @@ export class Running {
 
   /** Notes a call, which the caller must end. onHang is called when it begins to hang. */
   begin(delivery: Delivery, tx: Work, onHang: () => void): Call {
-    const key = keyOf(delivery);
+    const key = delivery.others?.length ? delivery : keyOf(delivery); // the innocent messages of a batch must not wait
     const { settleTimeout, source: { address } } = delivery.receiver;
     const began = performance.now();
     let timer: NodeJS.Timeout | undefined;

@@ -2,7 +2,8 @@
 import { callFor } from "./caller.js";
 import { Deadline, LONGEST } from "./deadline.js";
 import { checkResult, CommitUnknown, describe, OncemQError, RetryLater, WENT_ON } from "./errors.js";
-import type { WorkIds } from "./outbox-ids.js";
+import type { DeferredWriter } from "./outbox-deferred.js";
+import type { Cause } from "./outbox-ids.js";
 import type { Writer } from "./outbox-writer.js";
 import type { StreamWatch } from "./service-stream.js";
 import { classify, sqlState } from "./sql-errors.js";
@@ -53,8 +54,11 @@ export class Attempt {
   stage: "begin" | "work" | "check" | "commit" = "begin";
   /** Whether the database's state has made the latest statement fail. */
   hasOutage = false;
-  /** Only a handler's attempt has them. */
-  ids?: WorkIds;
+  /** Only a handler's attempt has them: the messages that it gets, as the causes of its sends. */
+  causes?: Cause[];
+  /** Whether that is a batch handler. */
+  isBatch = false;
+  deferred?: DeferredWriter;
   /** Returns the inbox's first statement, for a library that can send it with BEGIN. */
   opening?: () => Statement | undefined;
   hasSent = false;
@@ -146,6 +150,7 @@ export class Attempt {
       this.running = callFor(this, async () => await work(this.#adopt(tx) as never));
       result = checkResult(await this.running.finally(() => this.#open = undefined) as T);
       while (this.sends.size > 0) await Promise.all(this.sends);
+      if (this.deferred) await this.deferred.flush(open.query);
       // A commit that waits behind a stream, or for a group, would seem to be in doubt.
       if (this.#stream || this.writer?.holdsGroups) await open.query("SELECT 1");
     });
@@ -168,7 +173,11 @@ export class Attempt {
       const value = Reflect.get(target, key);
       if (!NESTING.has(key) || typeof value !== "function") return value;
       return (work: never, ...rest: unknown[]) => {
-        const begin = () => value.call(target, typeof work === "function" ? settling(work) : work, ...rest);
+        const begin = () => {
+          if (typeof work === "function") return value.call(target, settling(work), ...rest);
+          const result = value.call(target, work, ...rest); // without a function, Knex gives the nested transaction
+          return key === "transaction" ? Promise.resolve(result).then((inner) => this.#adopt(inner)) : result;
+        };
         return this.sends.size > 0 ? settle().then(begin) : begin();
       };
     };

@@ -1,14 +1,16 @@
 // One handler of a service, and what its errors mean for a message.
 import { Deadline } from "./deadline.js";
-import { BadHandler, CommitUnknown, isBlameless, Reject } from "./errors.js";
+import { BadHandler, CommitUnknown, isBlameless, Reject, RetryLater } from "./errors.js";
 import { type Inbox, retryLater } from "./inbox.js";
+import { Entry } from "./inbox-rows.js";
 import { orReject, readJson } from "./json.js";
 import type { Message } from "./message.js";
 import type { Outbox } from "./outbox.js";
-import { WorkIds } from "./outbox-ids.js";
+import type { Cause } from "./outbox-ids.js";
+import type { BatchLimits } from "./receiver-batch.js";
 import { decode, encode } from "./sections.js";
 import { Attempt, type OpenTransaction, type Rules, type Transact } from "./service-attempt.js";
-import { isOwnTimeout, isTransient } from "./sql-errors.js";
+import { isOwnTimeout, isTransient, isUnusable } from "./sql-errors.js";
 import { limited, SILENCE_MS } from "./sql-pool.js";
 import type { Work } from "./transaction.js";
 
@@ -27,6 +29,14 @@ export interface HandlerAttempt {
   readonly signal: AbortSignal;
 }
 
+/** One call of a batch handler. */
+export interface BatchAttempt {
+  /** One for each value, in the same order. */
+  readonly attempts: readonly HandlerAttempt[];
+  /** As that of each attempt. */
+  readonly signal: AbortSignal;
+}
+
 /** What a message would have led to. */
 export interface DeliveryResult {
   /** After "failed" and "retry" the message would come again, and only the first counts a failure. */
@@ -37,8 +47,12 @@ export interface DeliveryResult {
   sent: Message[];
 }
 
+export type BatchCall = (tx: never, values: never[], batch: BatchAttempt) => unknown;
+
 interface Definition extends Rules {
-  call: (tx: never, value: never, message: Message, attempt: HandlerAttempt) => unknown;
+  call: BatchCall;
+  /** Only a batch handler has them. Any other gets batches of one. */
+  limits?: BatchLimits;
   parse?: (message: Message) => unknown;
   records: Inbox;
   transact: Transact;
@@ -46,8 +60,14 @@ interface Definition extends Rules {
   halted: Deadline;
 }
 
+/** A message for the handler. */
+interface Item extends Cause {
+  number: number;
+  value?: unknown;
+}
+
 /** Runs the service's own statements around the handler's call. */
-type Frame = (open: OpenTransaction, call: () => Promise<void>) => Promise<void>;
+type Frame = (open: OpenTransaction, call: (items: Item[]) => Promise<void>) => Promise<void>;
 
 export class ServiceHandler {
   /** Whether all its workers have subscribed. */
@@ -55,20 +75,24 @@ export class ServiceHandler {
 
   constructor(readonly definition: Definition, readonly inbox: string, readonly concurrency?: number) {}
 
-  /** Handles a delivery. After an early end the message goes back, but the handler keeps its worker. */
-  async handle(tx: Work, message: Message): Promise<void> {
+  /** Handles the deliveries of tx. After an early end they go back, but the handler keeps its worker. */
+  async handle(tx: Work): Promise<void> {
     const { records, halted } = this.definition;
-    const entry = records.entryOf(message);
+    const items = tx.subjects.map(({ message, headers }) => {
+      const number = Number(headers["oncemq-attempt"] ?? headers.JMSXDeliveryCount); // v0.10.0 has only the second
+      return { message, number, entry: records.entryOf(message), value: this.#valueOf(message) };
+    });
+    const entries = items.map(({ entry }) => entry);
     const attempt = new Attempt(halted, this.definition);
-    attempt.opening = () => entry.opening();
-    attempt.ids = new WorkIds(entry, message.redelivered);
+    attempt.opening = () => Entry.opening(entries);
     tx.commitsElsewhere = true; // if the message is lost, the redelivery finds the inbox's row
     try {
-      await this.#run(attempt, message, tx.attempt, (open, call) => records.once(open.query, entry, async () => {
-        await call();
+      await this.#run(attempt, (open, call) => records.once(open.query, entries, async (fresh) => {
+        await call(fresh.length === items.length ? items : items.filter(({ entry }) => fresh.includes(entry)));
         if (!attempt.ended.passed) tx.askAhead(); // otherwise the worker has gone on
       }));
     } catch (error) {
+      tx.fault = faultOf(error, attempt);
       if (attempt.stage === "work" && error === attempt.ended.reason) {
         await limited(attempt.transaction, ENDING_MS).catch(() => {});
         await tx.abortEarly(error as Error);
@@ -81,12 +105,13 @@ export class ServiceHandler {
   /** Calls the handler with a copy that is as if received from source. It takes what that sends out of the outbox. */
   async deliver(source: string, given: Message, outbox: Outbox): Promise<DeliveryResult> {
     const message = receive(encode({ message: given, to: source.split("::")[0] }), source);
-    const attempt = new Attempt(this.definition.halted, this.definition);
-    const rows = attempt.rows = new Map<Buffer, string>();
+    const rows = new Map<Buffer, string>();
     const sent: Message[] = [];
     try {
-      await this.#run(attempt, message, 1, async ({ query }, call) => {
-        await call();
+      const item = { message, number: 1, value: this.#valueOf(message) };
+      const attempt = Object.assign(new Attempt(this.definition.halted, this.definition), { rows });
+      await this.#run(attempt, async ({ query }, call) => {
+        await call([item]);
         for (const [sections, address] of rows) {
           const kept = await outbox.takeBack(query, sections); // a savepoint may have undone it
           sent.push(...kept.map(() => Object.assign(receive(sections, address), { address })));
@@ -99,23 +124,22 @@ export class ServiceHandler {
     }
   }
 
-  async #run(attempt: Attempt, message: Message, number: number, frame: Frame): Promise<void> {
-    const { call, parse, transact, timeout } = this.definition;
+  #valueOf(message: Message): unknown {
+    const { parse } = this.definition;
+    return parse ? orReject("the message does not parse", () => parse(message)) : readJson(message);
+  }
+
+  async #run(attempt: Attempt, frame: Frame): Promise<void> {
+    const { call, limits, transact, timeout } = this.definition;
     const patience = Math.max(timeout, SILENCE_MS); // for the inbox's statements, and for the commit
-    const known = {
-      message,
-      number,
-      get signal() {
-        return attempt.signal;
-      },
-    };
+    attempt.isBatch = Boolean(limits);
     try {
-      const value = parse ? orReject("the message does not parse", () => parse(message)) : readJson(message);
       await attempt.run(transact, (open) => {
         attempt.limit(patience);
-        return frame(open, async () => {
+        return frame(open, async (items) => {
+          attempt.causes = items;
           attempt.limit(timeout);
-          await attempt.call(open, (tx) => call(tx, value as never, message, known));
+          await attempt.call(open, (tx) => call(tx, items.map(({ value }) => value as never), batchOf(items, attempt)));
           attempt.limit(patience);
         });
       });
@@ -127,6 +151,32 @@ export class ServiceHandler {
       attempt.ended.release();
     }
   }
+}
+
+/** Its parts are made on demand, because most handlers ask for none. */
+function batchOf(items: Item[], attempt: Attempt): BatchAttempt {
+  let attempts: HandlerAttempt[] | undefined;
+  return {
+    get attempts() {
+      return attempts ??= items.map(({ message, number }) => ({
+        message,
+        number,
+        get signal() {
+          return attempt.signal;
+        },
+      }));
+    },
+    get signal() {
+      return attempt.signal;
+    },
+  };
+}
+
+function faultOf(error: unknown, { ended, stage }: Attempt): Work["fault"] {
+  if (error === ended.reason) return "time";
+  if (error instanceof Reject) return "message";
+  const isInDoubt = error instanceof RetryLater && error.cause instanceof CommitUnknown;
+  return isInDoubt || isUnusable(error, stage === "begin") ? "database" : "message";
 }
 
 function receive(sections: Buffer, source: string): Message {

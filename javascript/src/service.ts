@@ -2,15 +2,18 @@
 import { caller } from "./caller.js";
 import { Client } from "./client.js";
 import type { InboxConnection } from "./database.js";
-import { Deadline } from "./deadline.js";
+import { checkMillis, Deadline } from "./deadline.js";
 import { checkOptions, describe, OncemQError, RetryLater } from "./errors.js";
 import { jsonMessage } from "./json.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
-import type { OutboxStatus, SendArguments } from "./outbox.js";
+import type { OutboxStatus, SendArguments, SendFields } from "./outbox.js";
+import { DeferredWriter } from "./outbox-deferred.js";
 import { Pool } from "./pool.js";
 import { checkAddress } from "./receiver.js";
+import type { BatchLimits } from "./receiver-batch.js";
 import { Attempt, attempts, levelOf, type Rules } from "./service-attempt.js";
-import { type DeliveryResult, type HandlerAttempt, ServiceHandler } from "./service-handler.js";
+import { type BatchAttempt, type BatchCall, type DeliveryResult, type HandlerAttempt, ServiceHandler }
+  from "./service-handler.js";
 import { type Library, libraryOf, PRISMA_POOL } from "./service-libraries.js";
 import { type TableOptions, Tables } from "./service-tables.js";
 import { type ConnectOptions, readSettings, type Settings } from "./settings.js";
@@ -23,6 +26,9 @@ export const STOP_GRACE_MS = 8000;
 const RESTART_MS = 5000;
 const HEALTH_MS = 5000;
 const HOUR_MS = 3_600_000;
+const WARM_UP_MS = 2000;
+const MAX_BATCH = 1000;
+const HANDLER_OPTIONS = ["concurrency", "timeout", "isolation", "inbox", "parse"];
 
 export interface TransactionOptions {
   /**
@@ -55,6 +61,16 @@ export interface HandlerOptions<Value = unknown> extends TransactionOptions {
   inbox?: string;
   /** Returns the value in place of readJson. Its error makes the message a dead letter. */
   parse?: (message: Message) => Value;
+}
+
+/** Here, concurrency and timeout are about batches. */
+export interface BatchOptions<Value = unknown> extends HandlerOptions<Value> {
+  /** The most messages in a batch, up to 1,000; 100 by default. */
+  size?: number;
+  /** A batch takes no more messages once they have this many bytes; 4 MiB by default. */
+  maxBytes?: number;
+  /** The ms for which a batch that is not full waits, from its first message. By default it takes what is ready. */
+  wait?: number;
 }
 
 /** A service takes transactions even without the broker. */
@@ -124,13 +140,38 @@ export class Service<Db extends string | object = string> {
     handler: (tx: TransactionOf<Db>, value: Value, message: Message, attempt: HandlerAttempt) => unknown,
     options: HandlerOptions<Value> = {},
   ): void {
-    checkOptions(options, ["concurrency", "timeout", "isolation", "inbox", "parse"]);
+    checkOptions(options, HANDLER_OPTIONS);
+    if (typeof handler !== "function") throw new TypeError("the handler must be a function of (tx, value, message)");
+    this.#add(address, (tx, [value], { attempts: [attempt] }) => handler(tx, value, attempt.message, attempt), options);
+  }
+
+  /**
+   * Does handle for many messages at once, in one transaction. Each still takes effect once, and in its group's order.
+   * If handler throws, it is called again with smaller batches, and only a message that fails alone counts a failure.
+   * After a crash or the time limit, the messages come alone. Each send must name its cause; see SendFields.
+   * The handler owns values, which is never empty. It throws RangeError for a bad limit, and otherwise as handle does.
+   */
+  handleBatch<Value = unknown>(
+    address: string,
+    handler: (tx: TransactionOf<Db>, values: Value[], batch: BatchAttempt) => unknown,
+    options: BatchOptions<Value> = {},
+  ): void {
+    checkOptions(options, [...HANDLER_OPTIONS, "size", "maxBytes", "wait"]);
+    const { size = 100, maxBytes = 4 << 20, wait = 0 } = options;
+    checkPositive({ size, maxBytes });
+    checkMillis("wait", wait);
+    if (size > MAX_BATCH) throw new RangeError(`size is ${size}: a batch has at most ${MAX_BATCH} messages`);
+    if (wait === Infinity) throw new RangeError("wait must end, because a batch may never fill");
+    if (typeof handler !== "function") throw new TypeError("the handler must be a function of (tx, values, batch)");
+    this.#add(address, handler, options, { size, maxBytes, wait });
+  }
+
+  #add(address: string, call: BatchCall, options: HandlerOptions, limits?: BatchLimits): void {
     checkAddress(address);
     const { concurrency, timeout = this.#options.timeout, inbox = this.#name, parse } = options;
     const level = levelOf(options.isolation) ?? this.#options.level;
     const source = this.#sourceOf(address);
     checkPositive({ concurrency, timeout });
-    if (typeof handler !== "function") throw new TypeError("the handler must be a function of (tx, value, message)");
     if (this.#broker || this.#handlers.has(source)) throw new TypeError(`handle ${source} only once, and before start`);
     const name = source.split("::")[1];
     if (name && [...this.#handlers.keys()].some((other) => other.split("::")[1] === name)) {
@@ -138,7 +179,7 @@ export class Service<Db extends string | object = string> {
     }
     const records = this.#tables.inbox(inbox);
     const { transact } = this.#library;
-    const definition = { call: handler, parse, timeout, level, records, transact, halted: this.#halted };
+    const definition = { call, limits, parse, timeout, level, records, transact, halted: this.#halted };
     this.#handlers.set(source, new ServiceHandler(definition, inbox, concurrency));
   }
 
@@ -150,6 +191,7 @@ export class Service<Db extends string | object = string> {
    * Calls the handler of an address once, for a unit test. It needs neither the broker nor start. value and fields are
    * as for send. The handler's rows commit or roll back as usual. What it sends is returned, and reaches no broker.
    * The inbox records nothing, so each call is a new message. It throws TypeError if the address has no handler.
+   * A batch handler gets a batch of one.
    */
   async deliver(address: string, value: unknown, fields?: MessageFields): Promise<DeliveryResult> {
     const source = this.#sourceOf(address);
@@ -163,22 +205,23 @@ export class Service<Db extends string | object = string> {
    * Stores value as JSON, or a Message as it is, to be sent once if tx commits. tx is that of a handler or of
    * transaction, or one that the caller has begun. It needs neither the broker nor start. Outbox.add has the order.
    * In the service's transactions, its statement may go with the next one or the commit, which then has its error and
-   * its wait for a group.
+   * its wait for a group. A batch handler's sends are stored at its end, and each must have a cause among its fields.
    */
-  send(tx: TransactionOf<Db>, address: string, value: unknown, fields?: MessageFields): Promise<void> {
+  send(tx: TransactionOf<Db>, address: string, value: unknown, fields?: SendFields): Promise<void> {
     return this.sendAll(tx, [[address, value, fields]]);
   }
 
   /** Does send for each item, in order and in few round trips. If one is invalid, it stores none. */
-  async sendAll(tx: TransactionOf<Db>, sends: Iterable<SendArguments>): Promise<void> {
+  async sendAll(tx: TransactionOf<Db>, sends: Iterable<SendArguments<SendFields>>): Promise<void> {
     const { outbox } = this.#tables;
     const attempt = attempts.get(tx as object);
     const owner = attempt ?? caller(); // tx may be a nested transaction
-    const { ids, rows } = owner instanceof Attempt ? owner : {} as Partial<Attempt>;
+    const { causes, isBatch, rows } = owner instanceof Attempt ? owner : {} as Partial<Attempt>;
     if (attempt) attempt.writer ??= outbox.writerFor(() => attempt.holding());
+    if (attempt?.writer && isBatch) attempt.deferred ??= new DeferredWriter(attempt.writer);
     // All of a pool's connections may be those of such callers, so only a missing table takes a second one.
     const create = () => this.#tables.prepare();
-    const how = { messageOf, ids, rows, writer: attempt?.writer, create };
+    const how = { messageOf, causes, isBatch, rows, writer: attempt?.deferred ?? attempt?.writer, create };
     const sending = outbox.addFor(this.#library.queryIn(tx), sends, how);
     attempt?.sends.add(sending);
     const added = await sending.finally(() => attempt?.sends.delete(sending));
@@ -243,9 +286,10 @@ export class Service<Db extends string | object = string> {
     for (const [address, each] of this.#handlers) {
       const onSubscribed = () => each.isAttached = true;
       const options = { concurrency: each.concurrency ?? usual, onSubscribed, signal };
-      const handle: Handler = (tx, message) => each.handle(tx as Work, message);
-      const consume = () => client.consume(address, handle, options).finally(() => each.isAttached = false);
-      void this.#note(this.#repeat(`handling ${address}`, consume));
+      const handle: Handler = (tx) => each.handle(tx as Work);
+      const consume = () =>
+        client.work(address, handle, options, each.definition.limits).finally(() => each.isAttached = false);
+      void this.#note(this.#warmUp(options.concurrency).then(() => this.#repeat(`handling ${address}`, consume)));
     }
     this.#halted.onPassed(() => client.stop()); // until then, the relay sends what the last handlers store
     if (relay) this.#relaying = this.#tables.outbox.relay(client, this.#library.pool);
@@ -255,6 +299,13 @@ export class Service<Db extends string | object = string> {
       const clean = () => this.#tables.clean(name, new Date(Date.now() - cleanAfter));
       void this.#repeat(`cleaning the inbox ${name}`, clean, Math.min(Math.max(cleanAfter / 10, 1000), HOUR_MS));
     }
+  }
+
+  /** Opens connections and loads code. The first calls would otherwise come late, and then exceed a rate together. */
+  #warmUp(count: number): Promise<unknown> {
+    return new Deadline(WARM_UP_MS, this.#stopping.signal).during((limit) =>
+      Promise.allSettled(Array.from({ length: count }, () =>
+        new Attempt(limit, this.#options).run(this.#library.transact, async () => {}))));
   }
 
   /** The handlers leave the pool's last connection, and the relay's. */

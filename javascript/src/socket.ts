@@ -9,6 +9,8 @@ import type { Node } from "./settings.js";
 const MAX_HEAD = 64 << 10;
 const MAX_BODY = 65 << 20;
 const LINE_FEED = 10;
+const END_OF_HEAD = Buffer.from("\n\n");
+const UNESCAPED: Record<string, string> = { "\\\\": "\\", "\\r": "\r", "\\n": "\n", "\\c": ":" };
 /** The codes with which Node.js refuses a server's certificate. Those of the server's own alerts begin with ERR_SSL. */
 const DISTRUST = /^(?!ERR_SSL).*(CERT|UNABLE_TO|INVALID_(CA|PURPOSE))/;
 /** A TLS record with the fatal alert bad_certificate. */
@@ -16,8 +18,8 @@ const BAD_CERTIFICATE = Buffer.from([21, 3, 3, 0, 2, 2, 42]);
 const REPORT_MS = 500;
 
 /**
- * It gives stompjs each frame without its body. stompjs reads a body into an array of numbers, which for the largest
- * message would take a gigabyte, and block the event loop for seconds.
+ * It reads each MESSAGE itself, and gives stompjs the other frames without their bodies. stompjs reads a body into
+ * an array of numbers, which for the largest message would take a gigabyte, and block the event loop for seconds.
  */
 export class Socket implements IStompSocket {
   readonly url: string;
@@ -26,8 +28,7 @@ export class Socket implements IStompSocket {
   onclose: IStompSocket["onclose"] = null;
   onerror: IStompSocket["onerror"] = null;
   onmessage: IStompSocket["onmessage"] = null;
-  /** The body of the frame that stompjs is handling. */
-  body: Buffer = Buffer.alloc(0);
+  onDelivery?: (headers: Record<string, string>, body: Buffer) => void;
   /** Set whenever bytes arrive. */
   heard = false;
   readonly #stream: Duplex;
@@ -85,7 +86,7 @@ export class Socket implements IStompSocket {
 
   /** Passes the first frame on, and returns its size, or 0 if it is incomplete. A node states each body's length. */
   #takeFrame(input: Buffer): number {
-    const headSize = input.indexOf("\n\n");
+    const headSize = input.indexOf(END_OF_HEAD);
     const head = input.toString("utf8", 0, Math.max(headSize, 0));
     const [line = "", length = 0] = /\ncontent-length:(\d+)/.exec(head) ?? [];
     if (headSize < 0 && input.length > MAX_HEAD || Number(length) > MAX_BODY) {
@@ -95,10 +96,24 @@ export class Socket implements IStompSocket {
     const end = headSize + 2 + Number(length);
     this.#missing = headSize < 0 ? 1 : end + 1 - input.length;
     if (this.#missing > 0) return 0;
-    this.body = input.subarray(headSize + 2, end);
-    this.onmessage?.({ data: `${head.replace(line, "")}\n\n\0` });
+    if (head.startsWith("MESSAGE\n")) this.onDelivery?.(headersOf(head), input.subarray(headSize + 2, end));
+    else this.onmessage?.({ data: `${head.replace(line, "")}\n\n\0` });
     return end + 1;
   }
+}
+
+/** A node repeats no header, and escapes only values. */
+function headersOf(head: string): Record<string, string> {
+  const headers: Record<string, string> = {};
+  const hasEscapes = head.includes("\\");
+  for (let start = head.indexOf("\n") + 1; start > 0;) {
+    const colon = head.indexOf(":", start);
+    const end = head.indexOf("\n", colon);
+    const value = head.slice(colon + 1, end < 0 ? head.length : end);
+    headers[head.slice(start, colon)] = hasEscapes ? value.replace(/\\./g, (escape) => UNESCAPED[escape]) : value;
+    start = colon < 0 ? 0 : end + 1;
+  }
+  return headers;
 }
 
 /** A WebSocket passes on only whole messages, so it calls onBytes for their parts. */

@@ -12,6 +12,11 @@ const TRANSIENT = [
   "XX001", "XX002", // corruption
 ];
 
+/** Those of them that every message would meet: a connection, a read-only server, a full disk, a shutdown, or I/O. */
+const UNUSABLE = /^(08|25006|53100|57P|58)/;
+/** Those that a single row can cause: its data, a conflict, or a wait for its lock. */
+const OF_ROW = /^(22|40|55|57014)/;
+
 /** The codes of Node.js for a server that cannot be reached. */
 const UNREACHABLE = /^E(CONN(REFUSED|RESET|ABORTED)|PIPE|TIMEDOUT|NOTFOUND|AI_AGAIN|(HOST|NET)UNREACH)$/;
 /** pg and Knex have no codes for a lost connection or a time-out. */
@@ -70,6 +75,13 @@ export function isTransient(error: unknown): boolean {
   const state = sqlState(error);
   if (state) return TRANSIENT.some((start) => state.startsWith(start));
   return chainOf(error).some((each) => each instanceof Error && GIVEN_UP.test(each.message));
+}
+
+/** Returns whether fewer messages would do no better. Before the handler's call, that is so for most errors. */
+export function isUnusable(error: unknown, isBeforeHandler: boolean): boolean {
+  const state = sqlState(error);
+  if (isBeforeHandler) return !OF_ROW.test(state);
+  return state ? UNUSABLE.test(state) : isTransient(error);
 }
 
 /** Returns whether a limit of the program's own has passed: that of Knex's timeout, but not its wait for the pool. */

@@ -20,7 +20,7 @@ interface Span {
 }
 
 interface Api {
-  context: { active(): object };
+  context: { active(): object; with<T>(context: object, work: () => T): T };
   trace: {
     getTracer(name: string): {
       startActiveSpan<T>(name: string, options: object, parent: object, work: (span: Span) => T): T;
@@ -63,16 +63,31 @@ export class Tracing {
     });
   }
 
-  /** Calls handle in a span. source may end with "::" and the name of a subscription. */
-  processing<T>(source: string, message: Message, handle: () => T): T {
-    return this.#api ? inSpan(this.#api, "process", source, message, handle) : handle();
+  /** Calls handle in a span. That of several messages links to each. source may end with "::" and a subscription. */
+  processing<T>(source: string, deliveries: { message: Message }[], handle: () => T): T {
+    const api = this.#api;
+    if (!api) return handle();
+    if (deliveries.length === 1) return inSpan(api, "process", source, deliveries[0].message, handle);
+    const links = deliveries.flatMap(({ message }) => carriedBy(api, message) ?? []).map((context) => ({ context }));
+    const attributes = { ...attributesOf("process", source, {}), "messaging.batch.message_count": deliveries.length };
+    const options = { kind: api.SpanKind.CONSUMER, attributes, links };
+    return api.trace.getTracer("oncemq").startActiveSpan(`process ${nameOf(source)}`, options, api.context.active(),
+      (span) => endAfter(api, span, handle));
+  }
+
+  /** Calls work in the trace of a received message, if that has one and work is not in it already. */
+  causedBy<T>(message: Message | undefined, work: () => T): T {
+    const api = this.#api;
+    const carried = api && message && carriedBy(api, message);
+    if (!carried || api.trace.getSpanContext(api.context.active())?.traceId === carried.traceId) return work();
+    return api.context.with(api.trace.setSpanContext(api.context.active(), carried), work);
   }
 }
 
 function inSpan<T>(api: Api, operation: string, address: string, message: Message, work: (span: SpanContext) => T): T {
   const active = api.context.active();
-  const [carried, current] = [carriedBy(api, message), api.trace.getSpanContext(active)]
-    .map((each) => each && api.isSpanContextValid(each) ? each : undefined);
+  const carried = carriedBy(api, message);
+  const current = ifValid(api, api.trace.getSpanContext(active));
   const isSend = operation === "send";
   const continues = carried && !(isSend && current);
   const parent = continues ? api.trace.setSpanContext(active, carried) : active;
@@ -107,10 +122,14 @@ function carriedBy(api: Api, { properties }: Message): SpanContext | undefined {
   const [, traceId, spanId, flags] = TRACEPARENT.exec(String(traceparent)) ?? [];
   if (!traceId) return undefined;
   const traceState = typeof tracestate === "string" ? api.createTraceState(tracestate) : undefined;
-  return { traceId, spanId, traceFlags: parseInt(flags, 16), traceState, isRemote: true };
+  return ifValid(api, { traceId, spanId, traceFlags: parseInt(flags, 16), traceState, isRemote: true });
 }
 
-function attributesOf(operation: string, address: string, message: Message): Record<string, unknown> {
+function ifValid(api: Api, span?: SpanContext): SpanContext | undefined {
+  return span && api.isSpanContextValid(span) ? span : undefined;
+}
+
+function attributesOf(operation: string, address: string, message: Partial<Message>): Record<string, unknown> {
   return Object.fromEntries(Object.entries({
     "messaging.system": "oncemq",
     "messaging.operation.name": operation,

@@ -3,7 +3,7 @@ import type { Connection, Send } from "./connection.js";
 import { Deadline, LONGEST, type WaitOptions } from "./deadline.js";
 import {
   BadHandler, checkOptions, describe, NAME_A_SUBSCRIPTION, OncemQError, outcomeUnknown, OutcomeUnknown, Refused, Reject,
-  RolledBack, rolledBack, TransactionEnded, Unavailable,
+  RetryLater, RolledBack, rolledBack, TransactionEnded, Unavailable,
 } from "./errors.js";
 import { Parts } from "./identity.js";
 import { asMessage, type Message, type MessageFields, ORIGIN } from "./message.js";
@@ -75,6 +75,8 @@ export class Work implements Transaction {
   inboxCalls = 0;
   /** Whether the handler may commit in a database even without its message. Until then it does not hang. */
   commitsElsewhere = false;
+  /** What has made a batch fail: one of its messages, the database as a whole, or the end of its time. */
+  fault: "message" | "database" | "time" = "message";
   /** The error of abortEarly. */
   reported?: Error;
   readonly #pool: Pool;
@@ -101,13 +103,13 @@ export class Work implements Transaction {
     if (!job) return;
     this.#session = job.session;
     this.#hold(job.subject);
+    this.#received.push(...job.subject.others ?? []);
     this.#receivers.push(job.subject.receiver);
   }
 
-  /** The number of the delivery that a handler has, from 1. A node of v0.10.0 tells only how many have failed. */
-  get attempt(): number {
-    const { "oncemq-attempt": attempt, JMSXDeliveryCount: count = 1 } = this.#job?.subject.headers ?? {};
-    return Number(attempt ?? count);
+  /** The messages of its handler, which are several only in a batch. */
+  get subjects(): Delivery[] {
+    return this.#job ? [this.#job.subject, ...this.#job.subject.others ?? []] : [];
   }
 
   get signal(): AbortSignal {
@@ -352,11 +354,21 @@ export class Work implements Transaction {
   }
 
   #giveBack(result: RolledBack, failure?: Error): RolledBack {
+    if (failure && this.#job?.subject.others?.length) return this.#giveBackBatch(result, failure);
     for (const delivery of this.#received) {
       // A Reject does not say which of several messages is bad.
       const spared = failure instanceof Reject && delivery !== this.#job?.subject && this.#received.length > 1;
       const own = spared ? new Error(failure.message) : this.#blame(delivery, failure);
       delivery.receiver.giveBack(delivery.headers, own ?? failure);
+    }
+    return result;
+  }
+
+  /** It counts no failure. A message that goes back with a reason comes alone, as all must after the time limit. */
+  #giveBackBatch(result: RolledBack, failure: Error): RolledBack {
+    const reason = failure instanceof RetryLater ? failure : new RetryLater(`its batch: ${describe(failure)}`);
+    for (const [index, { receiver, headers }] of this.#received.entries()) {
+      receiver.giveBack(headers, index === 0 || this.fault === "time" ? reason : undefined);
     }
     return result;
   }

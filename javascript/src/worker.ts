@@ -2,12 +2,14 @@
 import { backOff, type Deadline, LONGEST } from "./deadline.js";
 import { nameOf } from "./decide.js";
 import {
-  BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, NAME_A_SUBSCRIPTION, OutcomeExpired,
-  OutcomeUnknown, Refused, Reject, RetryLater, RolledBack, rolledBack, UNAUTHORIZED, Unavailable,
+  BadHandler, checkResult, describe, ENVIRONMENTAL, FULL, isBlameless, lost, NAME_A_SUBSCRIPTION, OncemQError,
+  OutcomeExpired, OutcomeUnknown, Refused, Reject, RetryAfter, RetryLater, RolledBack, rolledBack, UNAUTHORIZED,
+  Unavailable,
 } from "./errors.js";
 import type { Message } from "./message.js";
 import type { Pool } from "./pool.js";
-import { type Delivery, Receiver, type Source } from "./receiver.js";
+import { AHEAD_MS, type Delivery, Receiver, type Source } from "./receiver.js";
+import { type BatchLimits, BatchReceiver } from "./receiver-batch.js";
 import { LONGEST_PAUSE_MS, mayWait, type Retries } from "./retry.js";
 import { type Call, RECHECK_MS, type Running, STILL_HANDLED } from "./running.js";
 import type { Session } from "./session.js";
@@ -16,8 +18,6 @@ import { type Transaction, Work } from "./transaction.js";
 
 /** An exclusive queue sends the same request again. */
 const BYPASS_PAUSE_MS = 100;
-/** How long a message may wait for the database's commit of the one before it. Another worker can then have it. */
-const AHEAD_MS = 2000;
 /** Above this utilization of the event loop, asking ahead fills no idle time, and only costs a write of its own. */
 const BUSY = 0.95;
 
@@ -36,6 +36,8 @@ export interface Task {
   subscribed: number;
   running: Running;
   retries: Retries;
+  /** With them, the handler's transaction has a batch of messages. */
+  limits?: BatchLimits;
 }
 
 /**
@@ -93,10 +95,13 @@ export class Worker {
 
   /** Handles the messages of one connection. */
   async #subscribe(): Promise<void> {
-    const { source, concurrency, durable, stopping } = this.task;
+    const { source, concurrency, durable, stopping, limits, retries, running } = this.task;
     const connection = await this.#session.connect(stopping);
     const wanted = this.#wantsTopic ? { ...source, isTopic: true } : source;
-    const receiver = new Receiver(connection, wanted, this.pool, concurrency);
+    const runsAlone = (each: Delivery) => retries.hasFailed(each.headers, each.message) || Boolean(running.find(each));
+    const receiver = limits ?
+      new BatchReceiver(connection, wanted, this.pool, retries.handlers, { ...limits, runsAlone }) :
+      new Receiver(connection, wanted, this.pool, concurrency);
     try {
       await stopping.race(receiver.ready);
       if (receiver.isPrivate && durable) {
@@ -136,6 +141,12 @@ export class Worker {
     const { receiver, headers, message } = delivery;
     const replyTo = typeof message.replyTo === "string" ? message.replyTo : "";
     if (replyTo && this.#callers.has(replyTo)) return this.#leaveCaller(delivery, replyTo);
+    if (receiver instanceof BatchReceiver && message.deliveryCount > 0) {
+      // A crash counts against the oldest message that the broker takes to be out.
+      await this.#earlier;
+      const isConfirmed = await receiver.confirm().then(() => true, () => false);
+      if (!isConfirmed || this.task.stopping.passed) return;
+    }
     const earlier = this.task.running.find(delivery);
     if (earlier?.takesBlame()) {
       const failure = new Error(STILL_HANDLED);
@@ -169,14 +180,14 @@ export class Worker {
    */
   async #handle(subject: Delivery, replyTo: string): Promise<void> {
     const { stopping, retries } = this.task;
-    const { receiver, headers } = subject;
+    const { receiver, headers, others = [] } = subject;
     let timer: NodeJS.Timeout | undefined;
     let retracted: Promise<void> | undefined;
     const began = this.#asksAhead ? performance.eventLoopUtilization() : undefined;
     const askAhead = () => {
       this.#asksAhead = true;
       if (stopping.passed || receiver.connection.ended.passed) return;
-      if (performance.eventLoopUtilization(began).utilization > BUSY) return;
+      if (others.length === 0 && performance.eventLoopUtilization(began).utilization > BUSY) return;
       receiver.ask();
       timer = setTimeout(() => retracted = receiver.retract(), Math.min(AHEAD_MS, receiver.settleTimeout / 4));
     };
@@ -192,6 +203,8 @@ export class Worker {
     }
     clearTimeout(timer);
     if (retracted || this.#earlier) await Promise.all([retracted, this.#earlier]);
+    const mustSplit = others.length > 0 && tx.fault === "message" && !(failure instanceof BadHandler);
+    if (failure && mustSplit && receiver instanceof BatchReceiver) return this.#split(receiver, failure);
     if (failure) await tx.abort(failure);
     if (failure instanceof BadHandler) throw failure;
     if (failure && failure !== tx.reported) this.#report(failure);
@@ -202,6 +215,13 @@ export class Worker {
     });
     if (!timer || failure) return finished;
     this.#earlier = finished.catch(this.#report).finally(() => this.#earlier = undefined);
+  }
+
+  /** The first error of a search is reported, because no single message may turn out to have it. */
+  #split(receiver: BatchReceiver, cause: Error): void {
+    if (!receiver.split() || cause instanceof RetryAfter) return;
+    const text = `a batch of ${receiver.source.address} has failed, and runs again in parts: ${describe(cause)}`;
+    this.#report(new OncemQError(text, { cause }));
   }
 
   /** Returns the error if the message must be retried after a pause. */

@@ -6,8 +6,8 @@ import { performance } from "node:perf_hooks";
 import { test } from "node:test";
 import { CommitUnknown, readJson } from "oncemq";
 import pg from "pg";
-import { cli, site } from "./nodes.js";
-import { gate, setUp, until } from "./services.js";
+import { site } from "./nodes.js";
+import { gate, setUp, stateOf, until } from "./services.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { SendArguments, ServiceOptions } from "oncemq" */
@@ -97,6 +97,21 @@ test("a row and its sends take three round trips, in a transaction and in a hand
   await service.start();
   await until(() => began.length === 2);
   assert.equal(began[1] - began[0], 3);
+});
+
+test("a batch and its sends take four round trips", ofPg, async (t) => {
+  const { service, name, client, run, meter } = await setUpMetered(t, { relay: false });
+  /** @type {number[]} */
+  const began = [];
+  service.handleBatch(name, async (tx, values) => {
+    began.push(meter.trips);
+    for (const [cause] of values.entries()) await service.send(tx, `${name}.out`, 0, { cause, groupId: `g${cause}` });
+    await run(tx, "SELECT 1");
+  }, { concurrency: 1 });
+  await client.transaction((tx) => Array.from({ length: 200 }, () => tx.send(name, "0")));
+  await service.start();
+  await until(() => began.length === 2);
+  assert.equal(began[1] - began[0], 4);
 });
 
 test("2,000 sends take few round trips, and keep their order", async (t) => {
@@ -254,11 +269,6 @@ async function stallCommits({ admin }) {
   const db = await admin.connect();
   await db.query("SELECT pg_advisory_lock(1)");
   return () => db.release(true);
-}
-
-/** @type {(queue: string) => Promise<{ depth: number, in_flight: number }>} */
-async function stateOf(queue) {
-  return JSON.parse((await cli("queue", "info", queue, "-o", "json")).stdout);
 }
 
 /** @type {(t: TestContext, utilization: number) => void} */

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { Service } from "oncemq";
 import pg from "pg";
-import { newQueue, open, PATIENT, site } from "./nodes.js";
+import { cli, newQueue, open, PATIENT, site } from "./nodes.js";
 
 /** @import { TestContext } from "node:test" */
 /** @import { ServiceOptions } from "oncemq" */
@@ -95,6 +95,11 @@ export async function until(holds) {
   for (const end = performance.now() + PATIENT.timeout; !await holds(); await pause(20)) {
     if (performance.now() > end) throw new Error(`waited in vain until ${holds}`);
   }
+}
+
+/** @type {(queue: string) => Promise<{ depth: number, in_flight: number }>} */
+export async function stateOf(queue) {
+  return JSON.parse((await cli("queue", "info", queue, "-o", "json")).stdout);
 }
 
 /** Returns a promise, with the function that resolves it. */

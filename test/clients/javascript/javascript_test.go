@@ -116,7 +116,7 @@ func TestService(t *testing.T) {
 	url := startPostgres(t, "synchronous_standby_names=*", "synchronous_commit=local")
 	for _, library := range testkit.ByForm([]string{"url"}, []string{"url", "pg", "prisma", "drizzle", "knex"}) {
 		t.Run(library, func(t *testing.T) {
-			for _, file := range []string{"service.test.js", "service-trips.test.js"} {
+			for _, file := range []string{"service.test.js", "service-trips.test.js", "service-batch.test.js"} {
 				runTests(t, file, c, map[string]string{"postgres": url, "library": library})
 			}
 		})
@@ -171,7 +171,8 @@ func TestServicesOfTheGuideWork(t *testing.T) {
 		c.Check(os.WriteFile(filepath.Join(dir, files[i]), []byte(code), 0o600))
 	}
 	_, port, _ := strings.Cut(must(localcluster.FreeAddrs(1))[0], ":")
-	run(t, stomp.NodeWithORMs(t, dir+"/guide.js", files...), "DATABASE_URL="+startPostgres(t), "PORT="+port)
+	run(t, stomp.NodeWithORMs(t, dir+"/guide.js", files...), "DATABASE_URL="+startPostgres(t), "PORT="+port,
+		"NODES="+c.Nodes[0].AMQP)
 }
 
 func TestSettingsOfThePageLetNoLibraryCommitHalfOfATransaction(t *testing.T) {

@@ -1,8 +1,10 @@
 // The probe for Node.js. matrix_test.go describes its argument, its commands and its steps.
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { Reject, Service } from "oncemq";
+import { Reject, RetryAfter, Service } from "oncemq";
 import pg from "pg";
+
+/** @import { HandlerAttempt } from "oncemq" */
 
 /**
  * @typedef {object} Way
@@ -78,40 +80,56 @@ const released = new Promise((resolve) => {
   release = () => resolve(undefined);
 });
 
-/** @type {Record<string, (tx: any, words: string[], signal?: AbortSignal) => unknown>} */
+/** @typedef {{ signal?: AbortSignal, cause?: { cause: number } }} Call */
+
+/** @type {Record<string, (tx: any, words: string[], call: Call) => unknown>} */
 const STEPS = {
   sql: (tx, words) => run(tx, words.join(" ")),
   async repeat(tx, words) {
     for (;;) await run(tx, words.join(" "));
   },
-  send: (tx, [address, groupId]) => service.send(tx, address, {}, { groupId }),
-  async fan(tx, [address, count]) {
-    for (let n = 0; n < Number(count); n++) await service.send(tx, address, {}, { groupId: `g${n}` });
+  send: (tx, [address, groupId], { cause }) => service.send(tx, address, {}, { groupId, ...cause }),
+  "send-batch": (tx, [address, groupId]) => service.send(tx, address, {}, { groupId, cause: "batch" }),
+  "send-bare": (tx, [address, groupId]) => service.send(tx, address, {}, { groupId }),
+  async fan(tx, [address, count], { cause }) {
+    for (let n = 0; n < Number(count); n++) await service.send(tx, address, {}, { groupId: `g${n}`, ...cause });
   },
   say: (_, [event]) => print({ event }),
   hang: () => released,
-  async signal(_tx, _words, signal) {
+  async signal(_tx, _words, { signal }) {
     if (signal && !signal.aborted) await once(signal, "abort");
     print({ event: "signalled" });
     throw signal?.reason;
   },
   fail: () => Promise.reject(new Error("the step fail")),
   reject: () => Promise.reject(new Reject("the step reject")),
+  later: () => Promise.reject(new RetryAfter(3_600_000)),
 };
 
-/** @type {(tx: any, steps: string[], signal?: AbortSignal) => Promise<void>} */
-async function play(tx, steps, signal) {
+/** @type {(tx: any, steps: string[], call?: Call) => Promise<void>} */
+async function play(tx, steps, call = {}) {
   for (const step of steps) {
     const [verb, ...words] = step.split(" ");
-    await STEPS[verb](tx, words, signal);
+    await STEPS[verb](tx, words, call);
   }
 }
 
-service.handle(config.queue, async (tx, /** @type {any} */ { steps, later }, _, { message, number, signal }) => {
+/** @type {(tx: any, value: any, attempt: HandlerAttempt, cause?: Call["cause"]) => Promise<void>} */
+async function handle(tx, { steps, later }, { message, number, signal }, cause) {
   print({ event: "began", attempt: number, message: message.id });
   const isFirst = !message.redelivered; // an outage counts no failure, so the number can stay at 1
-  await play(tx, isFirst ? steps : later ?? steps, signal).finally(() => print({ event: "ended" }));
-}, { concurrency: config.concurrency || undefined, isolation: config.isolation || undefined });
+  await play(tx, isFirst ? steps : later ?? steps, { signal, cause }).finally(() => print({ event: "ended" }));
+}
+
+const options = { concurrency: config.concurrency || undefined, isolation: config.isolation || undefined };
+if (config.batch) {
+  service.handleBatch(config.queue, async (tx, values, { attempts }) => {
+    print({ event: "batch", size: values.length });
+    for (const [cause, value] of values.entries()) await handle(tx, value, attempts[cause], { cause });
+  }, { ...options, size: config.batch, maxBytes: config.batchBytes || undefined, wait: millis(config.batchWait) });
+} else {
+  service.handle(config.queue, (tx, value, _, attempt) => handle(tx, value, attempt), options);
+}
 
 /** @type {Record<string, (command: { steps: string[], isolation?: string }) => unknown>} */
 const COMMANDS = {
