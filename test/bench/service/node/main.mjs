@@ -5,6 +5,7 @@ import pg from "pg";
 
 const cfg = JSON.parse(process.argv[2]);
 const isOurs = cfg.system.startsWith("oncemq"), isTuned = cfg.system.endsWith("-tuned");
+const BATCH = 100, isBatched = /-(batch|by-hand)$/.test(cfg.system);
 const open = (connectionString, max) => {
   const pool = new pg.Pool({ connectionString, max, idleTimeoutMillis: 0 });
   return pool.on("error", console.error).on("connect", (db) => db.on("error", console.error));
@@ -30,6 +31,11 @@ async function handle(s, db, job) {
   else arrived(performance.now());
 }
 
+async function handleBatch(db, jobs) {
+  await db.query("INSERT INTO bills SELECT unnest($1::bigint[]), 100", [jobs.map(({ id }) => id)]);
+  count += jobs.length;
+}
+
 async function startService(pool, concurrency, queues, { relay = true } = {}) {
   const { Service } = createRequire(import.meta.url)(cfg.library);
   const service = new Service("bench", cfg.broker.replaceAll("amqp:", "stomp:"), pool, { relay, onError() {} });
@@ -41,14 +47,17 @@ async function startService(pool, concurrency, queues, { relay = true } = {}) {
       service.sendAll(db, jobs.map(([job, group]) => [queue, job, fields(group)]))),
     stop: () => service.stop(),
   };
-  for (const queue of queues) service.handle(queue, (db, job) => handle(s, db, job), { concurrency });
+  for (const queue of queues) {
+    if (isBatched) service.handleBatch(queue, handleBatch, { concurrency, size: BATCH });
+    else service.handle(queue, (db, job) => handle(s, db, job), { concurrency });
+  }
   await service.start();
   return s;
 }
 
 async function startPgBoss(pool, localConcurrency, queues, { to } = {}) {
   const { PgBoss } = await import("pg-boss");
-  const isSingle = cfg.system === "pg-boss-single", isFast = isTuned || isSingle;
+  const isSingle = cfg.system === "pg-boss-single", isFast = isTuned || isSingle || isBatched;
   const boss = new PgBoss({ connectionString: pool.options.connectionString, max: 40, useListenNotify: isFast });
   await boss.on("error", console.error).start();
   const within = (db) => ({ db: { executeSql: (text, values) => db.query(text, values) } });
@@ -62,7 +71,9 @@ async function startPgBoss(pool, localConcurrency, queues, { to } = {}) {
   };
   // A batch shares one transaction, so one bad job fails the others.
   const together = async (jobs, tx) => {
-    for (const job of jobs) await handle(s, { query: (text, values) => tx.executeSql(text, values) }, job.data);
+    const db = { query: (text, values) => tx.executeSql(text, values) };
+    if (isBatched) await handleBatch(db, jobs.map(({ data }) => data));
+    else for (const job of jobs) await handle(s, db, job.data);
   };
   // A batch of 1 cannot fetch without a pause, so this fetches ten, and completes each in its own transaction.
   const singly = async (jobs) => {
@@ -73,8 +84,9 @@ async function startPgBoss(pool, localConcurrency, queues, { to } = {}) {
       });
     }
   };
+  const batchSize = isBatched ? BATCH : 10;
   const tuning = isFast &&
-    { batchSize: 10, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5, notifyPollingIntervalSeconds: 0.5 };
+    { batchSize, burstWhenBatchFull: true, pollingIntervalSeconds: 0.5, notifyPollingIntervalSeconds: 0.5 };
   for (const queue of to ? [to] : queues) await boss.createQueue(queue, { notify: isFast });
   for (const queue of queues) {
     await boss.work(queue, { localConcurrency, transactional: !isSingle, ...tuning }, isSingle ? singly : together);
@@ -82,7 +94,23 @@ async function startPgBoss(pool, localConcurrency, queues, { to } = {}) {
   return s;
 }
 
-async function startGraphile(pool, concurrentJobs, queues) {
+/** Returns a task whose many workers pass their jobs to a few transactions. A crash repeats their work. */
+function gathering(pool, concurrency) {
+  const waiting = [];
+  let free = concurrency;
+  async function flush() {
+    if (free === 0) return;
+    for (free--; waiting.length > 0;) {
+      const batch = waiting.splice(0, BATCH);
+      await handleBatch(pool, batch.map(({ job }) => job));
+      for (const { done } of batch) done();
+    }
+    free++;
+  }
+  return (job) => new Promise((done) => waiting.push({ job, done }) % BATCH === 1 && setImmediate(flush));
+}
+
+async function startGraphile(pool, concurrency, queues) {
   const { run, Logger } = await import("graphile-worker");
   const specs = "json_populate_recordset(NULL::graphile_worker.job_spec, $1)";
   const s = {
@@ -93,8 +121,11 @@ async function startGraphile(pool, concurrentJobs, queues) {
       [JSON.stringify(jobs.map(([payload, queue_name]) => ({ identifier, payload, queue_name })))]),
     stop: () => runner.stop(),
   };
-  const task = (job) => s.transact((db) => handle(s, db, job)); // it cannot complete a job in that transaction
-  const tuning = isTuned && { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
+  const singly = (job) => s.transact((db) => handle(s, db, job)); // it cannot complete a job in that transaction
+  const task = isBatched ? gathering(pool, concurrency) : singly;
+  const concurrentJobs = isBatched && queues.length > 0 ? 2 * concurrency * BATCH : concurrency;
+  const tuning = (isTuned || isBatched) &&
+    { localQueue: { size: isBatched ? 2000 : 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
   const runner = await run({
     pgPool: pool, noHandleSignals: true, logger: new Logger(() => () => {}),
     taskList: Object.fromEntries([...queues, "other"].map((queue) => [queue, task])),
