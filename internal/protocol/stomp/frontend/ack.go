@@ -148,7 +148,9 @@ func (t *subscriptions) take(id deliveryID) (*subscription, run) {
 	}
 	k := t.all[at]
 	if taken := k.held.take(id.number, k.mode == ackCumulative); taken != nil {
-		k.gw.Flow(k.pulls() && k.gw.Draining())
+		if !k.pulls() { // whose credit comes from its requests
+			k.gw.Flow(false)
+		}
 		return k, taken
 	}
 	return k, t.c.txs.takeCovered(k, id.number)
