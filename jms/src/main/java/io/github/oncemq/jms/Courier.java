@@ -80,7 +80,7 @@ final class Courier {
                 break;
             }
             if (row.fate == OutboxRow.Fate.PENDING) {
-                Closure closure = closures.get(OutboxRow.label(row.address));
+                Closure closure = closures.isEmpty() ? null : closures.get(OutboxRow.label(row.address));
                 if (row.behind || blockedGroups.contains(row.order)) {
                     row.block(OutboxRow.Fate.FOLLOWED, "an earlier message of its group is blocked");
                 } else if (closure != null && 2 * row.size > closure.size) {

@@ -6,10 +6,10 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
@@ -51,6 +51,7 @@ public final class OutboxRelay implements AutoCloseable {
     private volatile boolean renewsClaim;
     private boolean hasCheckedClaim; // since the last error
     private RelayFloor floor = new RelayFloor();
+    private Set<Long> confirmedAhead = Set.of(); // the seqs of new rows that the last commit has confirmed
 
     // The relay marks a row that cannot go. It retries such rows in rounds, with one batch for each address.
     // Invariant: the earlier rows of a marked row's group are marked too.
@@ -268,33 +269,81 @@ public final class OutboxRelay implements AutoCloseable {
     /** Sends the blocked rows of an address that follow a seq, or new rows for "", and records their fates. */
     private List<OutboxRow> move(String address, long after) throws SQLException {
         courier.closures.remove(address);
-        return move(address, after, Set.of());
+        Set<Long> confirmed = Set.of();
+        if (address.isEmpty()) {
+            confirmed = confirmedAhead;
+            confirmedAhead = Set.of();
+        }
+        Move first = new Move(address, after, confirmed, true).commit();
+        boolean hasOnlyConfirmed = first.batch.isEmpty() && !first.seen.isEmpty();
+        Move last = hasOnlyConfirmed ? new Move(address, after, first.seen, false).commit() : first;
+        if (address.isEmpty()) {
+            confirmedAhead = last.seen;
+        }
+        return last.batch;
     }
 
     /**
-     * A primary can show rows that its synchronous standby lacks. So a first transaction only confirms a batch. Its
-     * commit frees the lock, so the second reads again, and sends the rows whose seq is confirmed.
+     * One transaction under the relay's lock. A primary can show rows that its synchronous standby lacks. So a row is
+     * sent only if an earlier transaction has seen it, and has then committed a write, which waits for the standby.
      */
-    private List<OutboxRow> move(String address, long after, Set<Long> confirmed) throws SQLException {
-        Set<Long> confirming = new HashSet<>();
-        List<OutboxRow> moved = database.inTransaction(tableName, table -> {
-            long lockedAt = System.nanoTime();
-            OutboxLocks.lockRelay(table);
-            long start = address.isEmpty() ? floor.seq(table) : after;
-            List<OutboxRow> batch = OutboxBatches.read(table, address, start);
-            Set<Long> seqs = batch.stream().map(row -> row.seq).collect(Collectors.toSet());
-            if (!confirmed.isEmpty()) {
-                batch = batch.stream().filter(row -> confirmed.contains(row.seq)).collect(Collectors.toList());
-            } else if (!batch.isEmpty() && OutboxBatches.confirm(table, seqs)) {
-                confirming.addAll(seqs);
-                return List.of();
+    private final class Move {
+        private final String address;
+        private final long after;
+        private final Set<Long> confirmed;
+        private final boolean mayConfirm;
+        List<OutboxRow> batch = List.of(); // the rows that have got a fate
+        Set<Long> seen = Set.of(); // other rows, which its commit confirms
+
+        Move(String address, long after, Set<Long> confirmed, boolean mayConfirm) {
+            this.address = address;
+            this.after = after;
+            this.confirmed = confirmed;
+            this.mayConfirm = mayConfirm;
+        }
+
+        Move commit() throws SQLException {
+            return database.inTransaction(tableName, table -> {
+                long lockedAt = System.nanoTime();
+                OutboxLocks.lockRelay(table);
+                long start = address.isEmpty() ? floor.seq(table) : after;
+                batch = OutboxBatches.load(table, address, choose(table, OutboxBatches.first(table, address, start)));
+                send(table, lockedAt, start);
+                return this;
+            });
+        }
+
+        /** Returns the rows that may be sent now. */
+        private List<OutboxRow> choose(Table table, List<OutboxRow> rows) throws SQLException {
+            List<OutboxRow> ready =
+                    rows.stream().filter(row -> confirmed.contains(row.seq)).collect(Collectors.toList());
+            if (!ready.isEmpty() || rows.isEmpty() || !mayConfirm) {
+                return ready;
             }
+            if (!OutboxBatches.confirm(table, address, rows.get(0).seq)) {
+                return rows;
+            }
+            seen = OutboxBatches.seqsOf(rows);
+            return List.of();
+        }
+
+        private void send(Table table, long lockedAt, long start) throws SQLException {
+            boolean overlaps = address.isEmpty() && OutboxBatches.isLarge(table, batch);
             try (RelayTurn held = new RelayTurn(table, lockedAt, timer)) {
+                Future<Set<Long>> next =
+                        overlaps ? held.meanwhile(same -> OutboxBatches.deleteAhead(same, batch, start)) : null;
                 courier.deliver(batch, address.isEmpty() ? OutboxBatches.MAX_ROWS : 1, held);
+                if (overlaps) {
+                    seen = RelayTurn.resultOf(next);
+                }
+            }
+            if (overlaps && batch.stream().allMatch(OutboxRow::isDone)) {
+                return;
+            }
+            if (overlaps) {
+                OutboxBatches.restore(table);
             }
             OutboxBatches.settle(table, address, batch);
-            return batch;
-        });
-        return confirming.isEmpty() ? moved : move(address, after, confirming);
+        }
     }
 }

@@ -15,7 +15,7 @@ final class RelayFloor {
     private static final int COSTLY_PAGES = 1000;
     // A poll starts at the beginning after that many reviews, and one more for each RECHECK_PAGES that it has cost.
     private static final int RECHECK_REVIEWS = 5;
-    private static final int RECHECK_PAGES = 10_000;
+    private static final int RECHECK_PAGES = 1000;
     private static final Pattern PAGES = Pattern.compile("(?:hit|read)=(\\d+)");
 
     /** It reads as a poll does, up to the first new row after a seq. */
@@ -54,7 +54,9 @@ final class RelayFloor {
     private void review(Table table) throws SQLException {
         recheckIn--;
         long start = recheckIn <= 0 ? 0 : seq;
-        long pages = pagesFrom(table, start);
+        List<String> plan =
+                table.query("EXPLAIN (ANALYZE, BUFFERS, TIMING OFF) " + FIRST_NEW, row -> row.getString(1), start);
+        long pages = pagesOf(plan);
         if (start == 0 && pages < COSTLY_PAGES) {
             seq = settled = drawn = recheckIn = 0;
             return;
@@ -62,7 +64,9 @@ final class RelayFloor {
         if (start == 0) {
             recheckIn = RECHECK_REVIEWS + pages / RECHECK_PAGES;
         }
-        if (start < settled) {
+        if (start < settled && plan.get(0).contains("actual rows=0")) {
+            seq = settled;
+        } else if (start < settled) {
             seq = table.number("SELECT LEAST((" + FIRST_NEW + ") - 1, ?)", start, settled);
         } else if (pages >= COSTLY_PAGES && settled == drawn) {
             table.execute(DRAW);
@@ -72,13 +76,13 @@ final class RelayFloor {
         // This comes last, so that a later review reads what the writers have committed.
         if (settled < drawn && writersOf(table).stream().noneMatch(open -> open.isEmpty() || writers.contains(open))) {
             settled = drawn;
+            reviewAt = System.nanoTime(); // each poll is costly until the next review
         }
     }
 
     /** The count of a plan's outermost step comes first, and includes those of the others. */
-    private static long pagesFrom(Table table, long start) throws SQLException {
-        return table.query("EXPLAIN (ANALYZE, BUFFERS) " + FIRST_NEW, row -> row.getString(1), start).stream()
-                .filter(line -> line.contains("Buffers:")).limit(1)
+    private static long pagesOf(List<String> plan) {
+        return plan.stream().filter(line -> line.contains("Buffers:")).limit(1)
                 .flatMap(line -> PAGES.matcher(line).results())
                 .mapToLong(count -> Long.parseLong(count.group(1))).sum();
     }
