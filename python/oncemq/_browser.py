@@ -1,10 +1,10 @@
 """Reading a queue without consuming it, for both interfaces."""
 
-from ._connection import Source
 from ._core import ClientCore
 from ._message import Message
 from ._pool import BorrowedSession, Job, log
 from ._sections import decode
+from ._source import Source
 from ._values import MALFORMED
 
 _PAGE = 100  # messages

@@ -132,7 +132,7 @@ class Channel:
             if late:
                 self._read_all()
                 continue
-            await self.wire.ready(POLL)
+            await self.wire.ready(min(POLL, deadline.left()))
             silent = time.monotonic() - heard  # before the read, because another thread may hold this one up after it
             if self._read():
                 heard = time.monotonic()

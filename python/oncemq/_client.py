@@ -11,7 +11,6 @@ from types import TracebackType
 from typing import Self, cast
 
 from ._browser import Browser
-from ._connection import Source
 from ._core import ClientCore, WorkerGroup
 from ._deadline import POLL
 from ._driver import ThreadDriver
@@ -21,6 +20,7 @@ from ._request import request
 from ._session import Outcome
 from ._settings import Settings, read_settings, read_tracing
 from ._sigterm import StopOnSigterm
+from ._source import Source
 from ._transaction import TransactionCore
 from ._waiting import Blocking, block
 

@@ -6,7 +6,7 @@ import math
 import time
 import uuid
 from collections.abc import Callable, Collection
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, NamedTuple, Self
 
 from ._amqp import terms
@@ -19,7 +19,6 @@ from ._errors import (
     GONE,
     HELD_BACK,
     ConnectionLost,
-    EmptyAddress,
     Failure,
     IsTopic,
     Overdue,
@@ -32,6 +31,7 @@ from ._heartbeats import heartbeats
 from ._message import Message
 from ._sections import command, decode, question
 from ._settings import Node, Settings
+from ._source import Source
 from ._values import NULL, binary, fields, string
 from .types import symbol
 
@@ -61,36 +61,6 @@ class Send(NamedTuple):
     """Whether to drop it if the address is gone. Otherwise its request would come back for ever."""
     hurried: bool = False
     """Whether the commit fails with HELD_BACK after a moment, instead of waiting for a full address."""
-
-
-@dataclass(frozen=True)
-class Source:
-    """What a receiver reads."""
-
-    address: str
-    selector: str | None = None
-    subscription: str | None = None
-    browse: bool = False
-    shared: bool = False
-    """Whether several workers share the messages."""
-    handlers: int = field(default=0, compare=False)
-    """The number of those workers, or 0 for a plain receiver. The broker lets workers share the groups."""
-    works_ahead: bool = field(default=False, compare=False)
-    """Whether the receiver wants to handle messages before earlier ones are committed."""
-    transient: str = ""
-    """The name of a shared subscription that ends with its last receiver."""
-    queue_only: bool = field(default=False, compare=False)
-    """Whether subscribing to a topic raises IsTopic."""
-
-    def __post_init__(self) -> None:
-        if not self.address:
-            raise EmptyAddress("the address is empty", "amqp:invalid-field")
-        for name in ("address", "selector", "subscription"):
-            value = getattr(self, name)
-            if not isinstance(value, str | None):
-                raise TypeError(f"the {name} must be text, not {type(value).__name__}")
-            if value and b"\0" in value.encode():
-                raise ValueError(f"the {name} {value!r} contains a NUL character")
 
 
 @dataclass(eq=False, slots=True)
@@ -198,6 +168,8 @@ class Connection(Channel):
         properties: dict[str, object] = {"oncemq:settles-at-commit": True, _WORKS_AHEAD: source.works_ahead}
         if source.handlers:
             properties["oncemq:handlers"] = source.handlers
+        if source.max_bytes:
+            properties["oncemq:max-bytes"] = source.max_bytes
         link = self._engine.attach_receiver(name, terminus, properties)
         self._engine.ask_for(link, request)
         await self._await_attach(deadline, link)
@@ -254,9 +226,9 @@ class Connection(Channel):
         if link := self._receivers.get(source):
             self._engine.ask_for(link, count)
 
-    def ask_now(self, source: Source) -> None:
-        """Request one message at once."""
-        self.ask_for(source, 1)
+    def ask_now(self, source: Source, count: int) -> None:
+        """Request messages at once."""
+        self.ask_for(source, count)
         self._flush()
 
     def has_arrived(self, source: Source) -> bool:
@@ -296,6 +268,19 @@ class Connection(Channel):
             self._held[received] = delivery.id
             arrivals.append((received, delivery.sections))
         return arrivals
+
+    async def await_batch(self, source: Source, limit: int, seconds: float, patience: Deadline) -> None:
+        """Ask for limit messages of a subscribed source. Wait for the first, and then some seconds for a full batch."""
+        link = self._receivers[source]
+
+        def is_full() -> bool:
+            return not link.credit or sum(len(each.sections) for each in link.arrived) >= source.max_bytes
+
+        self._engine.ask_for(link, limit)
+        with contextlib.suppress(Overdue):
+            await self._wait(lambda: link.arrived, patience)
+            seconds = min(seconds, (link.properties.get(_SETTLE_TIMEOUT) or math.inf) / 4000)
+            await self._wait(is_full, Deadline(seconds, patience.passed))
 
     async def browse(self, source: Source, limit: int, deadline: Deadline) -> dict[bytes, bytes]:
         """Subscribe a browser if necessary, and return up to limit more messages, by their keys. Raises Refused."""

@@ -7,13 +7,15 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import TypeVar
 
-from ._connection import Connection, Source
+from ._batch import Batching, BatchWorker
+from ._connection import Connection
 from ._errors import Error
 from ._pool import BorrowedSession, Job, Pool
 from ._prefetch import PrefetchingWorker
 from ._running import Running
 from ._session import Outcome
 from ._settings import Settings
+from ._source import Source
 from ._topics import Topics
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
@@ -100,8 +102,9 @@ class WorkerGroup:
         prefetch: int,
         on_subscribed: Callable[[], object] | None,
         durable: bool = True,
+        batching: Batching | None = None,
     ) -> None:
-        """Raises Error if the client is closed."""
+        """Raises Error if the client is closed. With batching, the handler reads its Call, and makes the spans."""
         if not isinstance(size, int) or size < 1:
             raise ValueError(f"the concurrency is {size!r}: want a whole number from 1")
         if not isinstance(prefetch, int) or not 1 <= prefetch <= _MAX_PREFETCH:
@@ -115,7 +118,9 @@ class WorkerGroup:
         queue_only = not source.subscription and (durable or size > 1)
         self._source = replace(source, shared=size > 1, handlers=size, queue_only=queue_only)
         awaited = not client.pool.waiter.threads
-        self._bind = client.pool.settings.tracing.processing(source.address, source.subscription, bind, awaited)
+        tracing = client.pool.settings.tracing
+        self._bind = bind if batching else tracing.processing(source.address, source.subscription, bind, awaited)
+        self._batching = batching
         self._prefetch = prefetch
         self.running = Running(self._source)
         self._on_subscribed = on_subscribed
@@ -129,7 +134,10 @@ class WorkerGroup:
         try:
             borrowed = BorrowedSession(self._client.pool, reuse=False)
             arguments = (borrowed, self._source, self._bind, self._client.timeout, self._stopping, self.running)
-            worker = Worker(*arguments) if self._prefetch == 1 else PrefetchingWorker(*arguments, self._prefetch)
+            if self._batching:
+                worker: Worker = BatchWorker(*arguments, self._batching)
+            else:
+                worker = Worker(*arguments) if self._prefetch == 1 else PrefetchingWorker(*arguments, self._prefetch)
             if self._on_subscribed and await worker.subscribe() and next(self._workers_to_come) == 0:
                 await self._call(self._on_subscribed)
             await worker.run()

@@ -69,6 +69,13 @@ def read(body: object, kind: Any) -> Any:
     return value if kind is None else _validate(text, kind, value, are_floats)
 
 
+def prepare_reading(kind: Any) -> None:
+    """Load and build now what the first read of that type would."""
+    _pydantic_core()
+    if kind is not None:
+        _schema_words(kind)
+
+
 def _may_lose_digits(text: str) -> bool:
     """A float holds any 15 digits, unless their exponent is extreme. A regular expression would be far slower."""
     shape = text.encode(errors="ignore").translate(_SHAPES, b"+-")

@@ -13,7 +13,7 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 from ._identity import name_of
 from ._message import Message, as_message
 from ._sections import check_target
-from ._tracing import Bind, Sendable, Tracing
+from ._tracing import Bind, Resume, Sendable, Tracing
 
 _W3C = TraceContextTextMapPropagator()  # the global propagator would also send baggage
 _TRACER = trace.get_tracer("oncemq")  # it follows a provider that is set later
@@ -26,7 +26,7 @@ class OpenTelemetry(Tracing):
     def sending(self, address: str, message: Sendable) -> Iterator[Sendable]:
         check_target(address)
         traced = copy.copy(as_message(message))
-        with _span("send", address, traced):
+        with _using(_start("send", address, traced)):
             context: dict[str, str] = {}
             _W3C.inject(context)
             if context:
@@ -38,18 +38,28 @@ class OpenTelemetry(Tracing):
         source = f"{address}::{subscription}" if subscription else address
 
         def call(tx: Any, message: Message) -> Any:
-            with _span("process", source, message):
+            with _using(_start("process", source, message)):
                 return bind(tx, message)()
 
         async def call_async(tx: Any, message: Message) -> Any:
-            with _span("process", source, message):
+            with _using(_start("process", source, message)):
                 return await bind(tx, message)()
 
         return lambda tx, message: partial(call_async if awaited else call, tx, message)
 
+    @contextlib.contextmanager
+    def processing_all(self, source: str, messages: list[Message]) -> Iterator[Resume]:
+        spans = [_start("process", source, each) for each in messages]
+        resume = partial(trace.use_span, record_exception=False, set_status_on_exception=False)
+        outer = trace.get_current_span()
+        with contextlib.ExitStack() as ends:
+            for span in spans:
+                ends.enter_context(_using(span))
+            with resume(outer):
+                yield lambda index: resume(spans[index])
 
-@contextlib.contextmanager
-def _span(operation: str, address: str, message: Message) -> Iterator[None]:
+
+def _start(operation: str, address: str, message: Message) -> trace.Span:
     fields = {name: value for name in _W3C.fields if isinstance(value := message.properties.get(name), str)}
     carried = trace.get_current_span(_W3C.extract(fields, Context())).get_span_context()
     current = trace.get_current_span().get_span_context()
@@ -60,7 +70,13 @@ def _span(operation: str, address: str, message: Message) -> Iterator[None]:
     attributes = _attributes(operation, address, message)
     name = operation if "messaging.destination.temporary" in attributes else f"{operation} {name_of(address)}"
     kind = trace.SpanKind.PRODUCER if is_send else trace.SpanKind.CONSUMER
-    with _TRACER.start_as_current_span(name, parent, kind, attributes, links) as span:
+    return _TRACER.start_span(name, parent, kind, attributes, links)
+
+
+@contextlib.contextmanager
+def _using(span: trace.Span) -> Iterator[None]:
+    """Make the span the current one, and end it after the block."""
+    with trace.use_span(span, end_on_exit=True):
         try:
             yield
         except Exception as error:

@@ -4,13 +4,14 @@ import time
 from collections import deque
 from dataclasses import replace
 
-from ._connection import Connection, Received, Source
+from ._connection import Connection, Received
 from ._driver import sleep
 from ._errors import Error, Failure
 from ._message import Message
 from ._pool import BorrowedSession, Job, nothing
 from ._running import Call, Running
 from ._session import Outcome, Session
+from ._source import Source
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
 from ._worker import Bind, Stopping, Worker

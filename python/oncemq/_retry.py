@@ -35,6 +35,11 @@ def may_wait(delivery: Received) -> bool:
     return bool(flags & (_MAY_WAIT | _SERIAL) or flags & _UNORDERED and delivery.is_shared)
 
 
+def holds_up_queue(delivery: Received) -> bool:
+    """Return whether its queue may be exclusive, so that no later message may pass it."""
+    return not int.from_bytes(delivery.tag[_FLAGS]) & (_MAY_WAIT | _UNORDERED)
+
+
 def broker_delay(delivery: Received, named: float) -> float:
     """Return the seconds for which the broker is to keep a message whose handler has named that delay, or 0 for none.
 
@@ -61,6 +66,10 @@ class Retries:
     def __init__(self) -> None:
         self._pending: OrderedDict[bytes, _Retry] = OrderedDict()
         self._errors = 0  # in a row
+
+    def lists(self, delivery: Received) -> bool:
+        """Return whether a message may not be due yet."""
+        return delivery.key in self._pending
 
     def remaining(self, delivery: Received) -> tuple[float, str]:
         """Return the seconds until a message is due, and its error. The caller must make it wait for them."""

@@ -4,10 +4,12 @@ import logging
 import time
 from collections.abc import Callable
 
-from ._connection import Received, Source
+from ._connection import Received
 from ._errors import Error, RetryLater
+from ._message import Message
 from ._retry import Retries
 from ._session import Session
+from ._source import Source
 from ._transaction_state import TransactionState
 
 RECHECK = 0.5
@@ -37,6 +39,12 @@ class Call:
         self.reported = False
         self.ask_ahead = ask_ahead
         """For a handler that has only an inbox's commit left."""
+        self.batch: list[tuple[Received, Message]] = []
+        """The messages of a batch's handler."""
+        self.has_timed_out = False
+        """Whether a service's handler has reached its time limit."""
+        self.met_outage = False
+        """Whether a service's handler could not be called, for a reason that concerns every message."""
 
     def hangs(self) -> bool:
         """Return whether it has outlasted its time. One that has only met a failover may be healthy."""

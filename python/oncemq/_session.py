@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from ._connection import Connection, Source
+from ._connection import Connection
 from ._deadline import POLL, Deadline, back_off
 from ._driver import sleep
 from ._errors import (
@@ -26,6 +26,7 @@ from ._errors import (
 from ._handover import Handover, Line, Recipient
 from ._renewal import keep_renewed
 from ._settings import Node, Settings
+from ._source import Source
 from ._transaction_token import TransactionToken
 
 _T = TypeVar("_T")

@@ -15,11 +15,12 @@ from collections import deque
 from dataclasses import dataclass, replace
 
 from ._amqp.links import Receiver
-from ._connection import Connection, Source
+from ._connection import Connection
 from ._deadline import Deadline
 from ._errors import FORCED, RolledBack
 from ._pool import BorrowedSession, Job, Pool
 from ._session import Session
+from ._source import Source
 from ._transaction_state import TransactionState
 
 _UNUSED = 60.0  # seconds after which a subscription with a backlog ends, because that would fill the topic

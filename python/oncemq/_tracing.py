@@ -9,6 +9,8 @@ from ._message import Message
 Sendable = Message | str | bytes
 Bind = Callable[[Any, Message], Callable[[], Any]]
 """That of _worker, which cannot be imported here."""
+Resume = Callable[[int], AbstractContextManager[object]]
+"""Makes the span of the message with an index the current one."""
 
 
 class Tracing:
@@ -21,3 +23,7 @@ class Tracing:
     def processing(self, address: str, subscription: str | None, bind: Bind, awaited: bool) -> Bind:
         """Return a function like bind, whose handlers run in a span."""
         return bind
+
+    def processing_all(self, source: str, messages: list[Message]) -> AbstractContextManager[Resume]:
+        """Return the spans of a batch's messages. None of them is current in its block."""
+        return nullcontext(nullcontext)

@@ -5,7 +5,7 @@ import copy
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from ._connection import Connection, Send, Source
+from ._connection import Connection, Send
 from ._deadline import Deadline
 from ._delivery import delivery_of
 from ._errors import Error, Failure, IsTopic, Reject, RolledBack, TransactionEnded
@@ -15,6 +15,7 @@ from ._onward import Parts, field_to, with_same_id
 from ._pool import BorrowedSession, Job, too_late
 from ._sections import check_target, encode, encode_body
 from ._session import Outcome
+from ._source import Source
 from ._topics import Topics
 from ._transaction_state import TransactionState, rolled_back
 

@@ -2,9 +2,9 @@
 
 import logging
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 
-from ._connection import Arrival, Connection, FollowUp, Received, Send, Source
+from ._connection import Arrival, Connection, FollowUp, Received, Send
 from ._deadline import Deadline
 from ._delivery import TransactionSends
 from ._errors import (
@@ -23,6 +23,7 @@ from ._pool import Job
 from ._retry import broker_delay
 from ._sections import decode, expires_in
 from ._session import Outcome, Session
+from ._source import Source
 from ._transaction_token import TransactionToken
 from ._values import MALFORMED
 
@@ -94,10 +95,10 @@ class TransactionState:
         """Return whether the caller may have the messages of its receive. If not, a commit has returned them."""
         return self._unclaimed.pop(ticket, False)
 
-    def add_subject(self, received: Received) -> None:
-        """Add the message for a worker's handler, before any job has seen the transaction."""
+    def add_subject(self, received: Received, batch: Iterable[Received] = ()) -> None:
+        """Add the message for a worker's handler, or the batch that it stands for, before any job has seen them."""
         self.subject = received
-        self._received[received] = None
+        self._received = dict.fromkeys(batch or [received])
 
     def only_consumes(self) -> bool:
         """Return whether it is open, and its only operation is to consume its subject."""
@@ -155,7 +156,7 @@ class TransactionState:
                 continue
             messages = []
             for arrival in arrivals:
-                if message := _decode(session, connection, source, arrival):
+                if message := decode_arrival(session, connection, source, arrival):
                     self._received[arrival[0]] = ticket
                     if message.reply_to:
                         arrival[0].reply_to = str(message.reply_to)  # a sender can give it any type
@@ -315,7 +316,7 @@ class TransactionState:
             each.seen_sends.ended = True
 
 
-def _decode(session: Session, connection: Connection, source: Source, arrival: Arrival) -> Message | None:
+def decode_arrival(session: Session, connection: Connection, source: Source, arrival: Arrival) -> Message | None:
     """Return a received message, or make it a dead letter if Python cannot hold it."""
     received, sections = arrival
     try:

@@ -6,7 +6,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from ._connection import Received, Source
+from ._connection import Received
 from ._deadline import Deadline, back_off
 from ._driver import sleep
 from ._errors import (
@@ -32,6 +32,7 @@ from ._pool import BorrowedSession, Job, log
 from ._retry import LONGEST_PAUSE, may_wait
 from ._running import RECHECK, STILL_HANDLED, Call, Running
 from ._session import Outcome, Session
+from ._source import Source
 from ._stalled import TEMPORARY_ID, StalledCallers
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState
@@ -69,6 +70,7 @@ class Worker:
         self._source = source
         self._bind = bind
         self._timeout = timeout
+        self._size = 1  # the number of messages that it asks for ahead
         self._interrupted = False
         self._told_to_stop = stopping
         self._passing = {FULL}  # the refusals to wait out
@@ -140,6 +142,10 @@ class Worker:
             await tx.abort(None)
             raise
         error = await self._await_own_outcome(state) or error
+        await self._note_result(state, error)
+
+    async def _note_result(self, state: TransactionState, error: Exception | None) -> None:
+        assert state.subject
         if state.subject.reply_to and state.subject.is_served:
             self._callers.note(state.subject.reply_to, state.result is Outcome.COMMITTED, error)
         if error is not None:
@@ -163,7 +169,7 @@ class Worker:
             await self._give_back(tx, Failure(reason, delay=wait))
         else:
             await self._sleep(min(wait, subject.settle_timeout / 4))
-            await tx.abort(None)  # the broker checks whether it has expired meanwhile
+            await self._give_back(tx, None)  # the broker checks whether it has expired meanwhile
         return True
 
     async def _leave_if_stalled(self, tx: TransactionCore, request: Received, reply_to: str) -> bool:
@@ -248,7 +254,7 @@ class Worker:
 
     async def _ask_briefly(self, job: Job) -> None:
         if connection := job.session.connection:
-            connection.ask_now(self._source)
+            connection.ask_now(self._source, self._size)
         await sleep(_LONGEST_AHEAD, self._borrowed.has_later_job)
         if not self._borrowed.has_later_job():  # another worker could take that message sooner
             await self._cancel_request(job)

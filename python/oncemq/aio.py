@@ -19,7 +19,6 @@ from types import CoroutineType, TracebackType
 from typing import Any, Self
 
 from ._browser import Browser
-from ._connection import Source
 from ._core import ClientCore, WorkerGroup, check_timeout
 from ._errors import Unavailable
 from ._handler import NOT_ASYNC, check_handler
@@ -30,6 +29,7 @@ from ._request import request
 from ._session import Outcome
 from ._settings import Settings, read_settings, read_tracing
 from ._sigterm_tasks import stop_on_sigterm
+from ._source import Source
 from ._transaction import TransactionCore
 from ._transaction_state import TransactionState, rolled_back
 

@@ -1,4 +1,4 @@
-"""One attempt to do a message's work: claim its rows, call the function, and look at the marker."""
+"""One attempt to do the work of some messages: claim their rows, call the function, and look at the marker."""
 
 import contextlib
 from collections.abc import Awaitable, Callable
@@ -6,7 +6,6 @@ from typing import Any
 
 from .._errors import Reject, RetryLater
 from .._handler import NOT_ASYNC, Fatal, check_result
-from .._message import Message
 from .._pool import log
 from ._classify import excuse, has_sqlstate, is_forbidden, is_mysql_rollback, is_oversized, is_transient
 from ._connections import is_closed, transaction
@@ -16,12 +15,14 @@ from ._hooks.asyncpg import follow_asyncpg
 from ._hooks.drivers import follow_driver, postpone_close
 from ._hooks.frameworks import follow_django, follow_sqlalchemy, keep_session
 from ._hooks.methods import Hooks
-from ._ledger import Entry
+from ._ledger import Entry, Ledger
 from ._outbox_id import ids_for
 from ._watch import Fate, Watch, is_idle, rolled_back, size_of
 
 Borrow = Callable[[], contextlib.AbstractAsyncContextManager[Database]]
 """Lends a connection for one transaction."""
+Function = Callable[[Any, "Attempt"], object]
+"""Does the work for the attempt's todo in a connection or session."""
 
 
 class Oversized(ValueError):
@@ -29,14 +30,15 @@ class Oversized(ValueError):
 
 
 class Attempt:
-    """Runs the work, and decides what its end means for the message."""
+    """Runs the work, and decides what its end means for the messages."""
 
-    def __init__(self, entry: Entry, message: Message, work: Callable[[Any, Message], object], awaited: bool) -> None:
-        self.watch = Watch(entry.has_marker)
+    def __init__(self, ledger: Ledger, work: Function, awaited: bool) -> None:
+        self.ledger = ledger
+        self.watch = Watch(ledger.has_marker)
+        self.todo: list[Entry] = []
+        """The entries of the messages that are new."""
         self.lost_sends: set[str] | None = None
         """For a repeat, the result of Entry.lost_sends."""
-        self._entry = entry
-        self._message = message
         self._work = work
         self._awaited = awaited
         self._claimed = False
@@ -45,12 +47,12 @@ class Attempt:
         self._finished = False  # the marker is replaced, so the commit decides
         self._lost = False  # the connection was lost
 
-    async def run(self, borrow: Borrow) -> bool:
-        """Return whether the message was new. Raises Reject, RetryLater, Fatal, or the error of the work."""
+    async def run(self, borrow: Borrow) -> None:
+        """Raises Reject, RetryLater, Fatal, or the error of the work."""
         with Hooks() as lasting:
             try:
                 async with borrow() as database:
-                    if not self._entry.table.accepts_crash_loss:
+                    if not self.ledger.rows.table.accepts_crash_loss:
                         await make_durable(database)
                     async with transaction(database):
                         keep_session(lasting, database)
@@ -59,23 +61,27 @@ class Attempt:
                 # MySQL's counters take a temporary table for a commit, so its own word counts for more.
                 if self.watch.fate is Fate.ESCAPED and not is_mysql_rollback(error):
                     await self._block(borrow)
-                    raise self._entry.in_part() from error
+                    raise self.ledger.claimed[0].in_part() from error
                 if await self._finish_later(borrow):
-                    return True
+                    return
                 if excused := self._excuse(error):
                     raise excused from error
                 raise
 
-    async def _transact(self, database: Database) -> bool:
-        entry, watch = self._entry, self.watch
-        is_new = await entry.claim(database)
-        if not is_new:
-            self.lost_sends = await entry.lost_sends(database)
-            return False
+    async def _transact(self, database: Database) -> None:
+        ledger, watch = self.ledger, self.watch
+        await ledger.claim(database)
+        for repeat in set(ledger.entries).difference(ledger.claimed):
+            self.lost_sends = await repeat.lost_sends(database)
+            if self.lost_sends is not None and len(ledger.entries) > 1:
+                raise Reject(f"the sends for the ID {repeat.id!r} were lost")
+        if not ledger.claimed:
+            return
         self._claimed = True
+        self.todo = [each for each in ledger.claimed if not each.obsolete]
         driver = await database.driver()
         try:
-            if not entry.obsolete:
+            if self.todo:
                 await self._call(database, driver)
             watch.check()  # the work may have ignored a refusal
             await database.flush()
@@ -89,17 +95,17 @@ class Attempt:
             if database.dialect is Dialect.MYSQL and not watch.may_have_ended:
                 watch.outage = watch.outage or "probably a deadlock"
             raise
-        return not entry.obsolete
 
     async def _call(self, database: Database, driver: object) -> None:
-        entry = self._entry
+        first = self.todo[0]
         database.limit.cancel()  # the work may end the transaction, which would look as if it had not begun
-        with Hooks() as hooks, ids_for(entry.work_name, entry.work):
-            if entry.delivery:
-                hooks.enter_context(entry.delivery.in_function(entry.note(), entry.work))
+        with Hooks() as hooks, ids_for(first.work_name, first.work):
+            for entry in self.todo:
+                if entry.delivery:
+                    hooks.enter_context(entry.delivery.in_function(entry.note(), entry.work))
             db = await self._follow(hooks, database, driver)
             try:
-                result = self._work(db, self._message)
+                result = self._work(db, self)
                 if self._awaited:
                     result = await result if isinstance(result, Awaitable) else NOT_ASYNC
             finally:
@@ -128,7 +134,7 @@ class Attempt:
         return database.db
 
     async def _finish(self, database: Database) -> None:
-        self._finished = await self._entry.finish(database, self.watch.may_have_ended)
+        self._finished = await self.ledger.finish(database, self.watch.may_have_ended)
         if not self._finished:
             # If the function has worked past all hooks, nobody knows what has followed the rollback.
             self.watch.fate = Fate.ROLLED_BACK if self.watch.has_seen_statements else Fate.ESCAPED
@@ -142,7 +148,7 @@ class Attempt:
             async with borrow() as database, transaction(database):
                 await self._finish(database)
         except Exception as error:
-            log.warning("cannot record that the message %r is handled: %s", self._entry.id, error)
+            log.warning("cannot record that the message %r is handled: %s", self.ledger.claimed[0].id, error)
             return False
         return True
 
@@ -153,9 +159,9 @@ class Attempt:
         """Keep the message from being tried again even if it comes back, as from a retry queue."""
         try:
             async with borrow() as database, database.transaction():
-                await self._entry.block(database)
+                await self.ledger.block(database)
         except Exception as error:
-            log.error("cannot record that the message %r must not be tried again: %s", self._entry.id, error)
+            log.error("cannot record that the message %r must not be tried again: %s", self.ledger.claimed[0].id, error)
 
     def _excuse(self, error: Exception) -> Exception | None:
         """Return the error to raise instead, if any."""

@@ -130,6 +130,11 @@ def is_mysql_rollback(error: BaseException) -> bool:
     return any(mysql_number(cause) in (1020, 1205, 1206, 1213, 3101) for cause in _causes(error))
 
 
+def may_concern_one_row(error: BaseException) -> bool:
+    """Return whether a statement has failed for a value, a conflict or a lock, and so may succeed for other rows."""
+    return has_sqlstate(error, "22", "23", "40", "54", "55P03", "57014") or is_mysql_rollback(error)
+
+
 def has_sqlstate(error: BaseException, *states: str) -> bool:
     """Return whether PostgreSQL has caused the error with one of those codes, or classes of them."""
     return any(_sqlstate(cause).startswith(states) for cause in _causes(error))

@@ -15,11 +15,11 @@ from .._message import Message
 from .._pool import log
 from .._values import unix_millis
 from .._waiting import block
-from ._attempt import Attempt, Borrow
+from ._attempt import Attempt, Borrow, Function
 from ._connections import Connections, close_connection, refuse_closed
 from ._database import Database, Dialect, adapt
 from ._late_sends import LateSends
-from ._ledger import Entry, consumer_keys
+from ._ledger import Entry, Ledger, consumer_keys
 from ._outbox_recorded import note_record
 from ._table import Table
 
@@ -112,7 +112,7 @@ class _Core:
 
         async def handle(tx: object, message: Message) -> None:
             _note_caller(message, connections)
-            await self._run(connections.use, message, work)
+            await self._run(connections.use, [message], lambda db, _: work(db, message))
 
         return handle
 
@@ -123,30 +123,35 @@ class _Core:
             yield adapt(db, self._awaited)
 
         _note_caller(message, (self._consumer, self, db))
-        new = await self._run(borrow, message, work, db)
+        new = await self._run(borrow, [message], lambda db, _: work(db, message), db)
         _note_caller(message, None)  # the next call may be for another schema
         self._late_sends.watch(message)
         return new
 
-    async def _run(self, borrow: Borrow, message: Message, work: _Work[Any], callers_db: Any = None) -> bool:
-        entry = Entry(self._table, self._consumer, message, marks=True)
-        attempt = Attempt(entry, message, work, self._awaited)
+    async def _run(self, borrow: Borrow, messages: list[Message], work: Function, callers_db: Any = None) -> bool:
+        """Do the work for those of the messages that are new, in one transaction. Return whether there were any."""
+        ledger = Ledger(self._table, self._consumer, messages, marks=True)
+        attempt = Attempt(ledger, work, self._awaited)
         try:
-            new = await attempt.run(borrow)
+            await attempt.run(borrow)
         finally:
             if attempt.watch.wants_close and callers_db is not None:
                 await close_connection(callers_db)
         if attempt.lost_sends is not None:
-            _demand_sends(entry, attempt.lost_sends, may_answer=callers_db is not None)
-        self._conclude(entry, message, new)
-        return new
+            _demand_sends(ledger.entries[0], attempt.lost_sends, may_answer=callers_db is not None)
+        new = set(attempt.todo)
+        for entry in ledger.entries:
+            self._conclude(entry, entry.message, entry in new)
+        return bool(new)
 
     async def _record(self, db: Any, message: Message) -> bool:
         database = adapt(db, self._awaited)
         await database.require_transaction()
         _note_caller(message, self._consumer)
-        entry = Entry(self._table, self._consumer, message, marks=False)
-        new = await entry.claim(database) and not entry.obsolete
+        ledger = Ledger(self._table, self._consumer, [message], marks=False)
+        await ledger.claim(database)
+        entry = ledger.entries[0]
+        new = bool(ledger.claimed) and not entry.obsolete
         note_record(db, entry, new)
         if new and entry.delivery:
             entry.delivery.recorded.append(entry.note())

@@ -6,6 +6,9 @@ the messages that share an ID. While work is unfinished, the rows that the messa
 time.
 """
 
+from collections.abc import Sequence
+from functools import lru_cache
+
 from .._delivery import delivery_of
 from .._errors import Reject
 from .._identity import ONWARD, digest, hash_name, row_note
@@ -21,83 +24,133 @@ from ._table import Table
 from ._work_rows import WorkRows
 
 
+@lru_cache
 def consumer_keys(consumer: str) -> tuple[str, str]:
     """Return the values of the column consumer in ID rows and in place rows."""
     return _key(consumer), _key(consumer + "#places")
 
 
+class Ledger:
+    """The entries of the messages that share one transaction. No two may have the same ID.
+
+    An error about one of several does not say which, so the caller must then try fewer.
+    """
+
+    def __init__(self, table: Table, consumer: str, messages: Sequence[Message], marks: bool) -> None:
+        """marks says that the rows hold a marker until finish. Otherwise claim completes them."""
+        self.rows = Rows(table, consumer_keys(consumer)[1], marks)
+        self.entries = [Entry(self.rows, consumer, each) for each in messages]
+        self.claimed: list[Entry] = []
+        """Those that were not handled before."""
+        works = [each.work for each in self.entries if each.work]
+        senders = {step.partition(".")[0] for work in works for step in work.lineage}
+        if len(works) > 1 and any(work.name in senders for work in works):  # the second's fate depends on that work
+            raise Reject("a message cannot share a transaction with one that its work has sent")
+
+    async def claim(self, database: Database) -> None:
+        """Lock the IDs of the messages that were not handled before. Raises Reject if that is unknown for one."""
+        claims = {each.id_row: await each.prepare(database) for each in self.entries}
+        added = await self.rows.claim(database, claims)
+        for entry in self.entries:
+            # A row that several messages need is new only for the first.
+            own = added.intersection([entry.id_row, *claims[entry.id_row]]) if entry.id_row in added else set()
+            added -= own
+            if await entry.claim(database, own):
+                self.claimed.append(entry)
+        if len(self.claimed) < len(self.entries):
+            await self.rows.confirm_repeat(database)
+
+    async def has_marker(self, database: Database) -> bool:
+        """Return whether the transaction of the claim is still open, or was committed."""
+        return await self.rows.has_marker(database, self.claimed[0].own_row)
+
+    async def finish(self, database: Database, may_have_committed: bool) -> bool:
+        """Replace the marker. It disappears with its transaction, so True proves that none of the work is lost."""
+        closing = {key: at for each in self.claimed for key, at in each.closing_rows(may_have_committed).items()}
+        return await self.rows.finish(database, self.claimed[0].own_row, closing)
+
+    async def block(self, database: Database) -> None:
+        """Leave a marker, so that no inbox tries the messages again."""
+        for each in self.claimed:
+            await self.rows.add(database, dict.fromkeys([each.id_row, each.own_row], self.rows.marker))
+
+
 class Entry:
     """The rows of one message. Raises Reject if it has no ID."""
 
-    def __init__(self, table: Table, consumer: str, message: Message, marks: bool) -> None:
-        """marks says that the rows hold a marker until finish. Otherwise claim completes them."""
-        self.table = table
+    def __init__(self, rows: Rows, consumer: str, message: Message) -> None:
         self.id = _id_of(message)
-        self.work_name = name_work(table.name, consumer, self.id, message)
+        self.message = message
+        self.work_name = name_work(rows.table.name, consumer, self.id, message)
         self.delivery = delivery_of(message)
         self.work: Work | None = None
         """It is set if the message was received."""
         self.obsolete = False
         """Whether the work that sent the message was done again without sending it. It must then only be recorded."""
         self._replay = replay_of(message)
-        self._message = message
         ids, self._places = consumer_keys(consumer)
-        self._row = (ids, _key(self.id))
+        self.id_row = (ids, _key(self.id))
         self._body = body_hash(self.delivery.sections) if self.delivery and self.delivery.sections else ""
-        # The row whose marker counts. A message that was not received has no place.
-        self._own = self._place_row() if message._place else self._row
-        self._rows = Rows(table, self._places, marks)
+        self.own_row = self._place_row() if message._place else self.id_row
+        """The row whose marker counts. A message that was not received has no place."""
+        self._rows = rows
+        self._added: set[Key] = set()
+        self._came_back = False
         self._work_rows: WorkRows | None = None
         if delivery := self.delivery:
-            self.work = Work(message, consumer, delivery.inbox_calls - delivery.likely_retries, marks)
+            self.work = Work(message, consumer, delivery.inbox_calls - delivery.likely_retries, rows.marks)
             self.work.steps[:0] = delivery.early_work.steps if delivery.early_work else []
-            self._work_rows = WorkRows(self._rows, self.work, self.id)
+            self._work_rows = WorkRows(rows, self.work, self.id, self._added)
 
     def _place_row(self) -> Key:
         """Without an address, it has no hash of the body. It then stands only for the message at its position."""
         place = self._place()
         return self._places, ".".join([digest(self.id), *place]) + (f"-{self._body}" if place[0] and self._body else "")
 
-    async def claim(self, database: Database) -> bool:
-        """Lock the ID and return True, unless the message was handled before. Raises Reject if that is unknown."""
-        rows = self._rows
+    async def prepare(self, database: Database) -> dict[Key, int]:
+        """Read what must be known before the claim, and return the rows that come with the ID row."""
         await self._check_return(database, self.id)
-        came_back = bool(self._replay and self._message._place) and await rows.has(database, self._back_row())
-        further = self._further_rows()
-        if not await rows.claim(database, self._row, further):
+        if self._replay and self.message._place:
+            self._came_back = await self._rows.has(database, self._back_row())
+        return self._further_rows()
+
+    async def claim(self, database: Database, added: set[Key]) -> bool:
+        """Go on after the insert of those rows, which has added some. Return False for a repeat."""
+        rows = self._rows
+        if not added:
             # A repeat needs no exclusive lock, for which MySQL's waiting inserts would deadlock.
             if await self._was_handled(database, Lock.LATEST) or not await self._take(database):
-                await rows.confirm_repeat(database)
                 return False
-            await rows.add(database, further)
+            added = await rows.add(database, self._further_rows())
+        self._added |= added
         try:
-            if came_back:
+            if self._came_back:
                 raise self._in_doubt()
-            if self._own not in rows.added:  # clean has deleted only the ID row
+            if self.own_row not in added:  # clean has deleted only the ID row
                 await self._was_handled(database, Lock.LATEST)
-                await rows.update(database, self._own, rows.marker)
+                await rows.update(database, self.own_row, rows.marker)
             if self._work_rows:
                 self.obsolete = not await self._work_rows.open(database)
             if self._work_rows and not rows.marks:
                 await rows.add(database, self._work_rows.at_finish())
         except Reject:
             if not rows.marks:  # the caller may commit the rest of its batch
-                await rows.withdraw(database, rows.added)
+                await rows.withdraw(database, self._added)
             raise
         return True
 
     def _further_rows(self) -> dict[Key, int]:
         """Return the rows that come with the ID row."""
-        if not self._message._place:
+        if not self.message._place:
             return {}
-        further = {self._own: self._rows.marker}
-        if place_of(self._message).may_be_back(self.id):
+        further = {self.own_row: self._rows.marker}
+        if place_of(self.message).may_be_back(self.id):
             further[self._back_row()] = now()
         return further | (self._work_rows.at_claim() if self._work_rows else {})
 
     def _back_row(self) -> Key:
         """Return the row which says that the ID has come back through a retry queue. A replay must not follow that."""
-        return self._places, "back." + digest(f"{self.id.partition(ONWARD)[0]} {place_of(self._message).here}")
+        return self._places, "back." + digest(f"{self.id.partition(ONWARD)[0]} {place_of(self.message).here}")
 
     async def add_step(self, database: Database, step: str) -> None:
         """Record that one more message of the recorded work counts."""
@@ -109,7 +162,7 @@ class Entry:
         try:
             if await self._was_handled(database, Lock.EXCLUSIVE):
                 return False
-            await self._rows.update(database, self._row, now())
+            await self._rows.update(database, self.id_row, now())
         except Exception as error:
             if not is_forbidden(error):
                 raise
@@ -120,23 +173,23 @@ class Entry:
         return True
 
     async def _was_handled(self, database: Database, lock: Lock) -> bool:
-        at = await self._rows.read(database, self._row, lock)
-        if self._message._place and (places := await self._rows.below(database, digest(self.id))):
+        at = await self._rows.read(database, self.id_row, lock)
+        if self.message._place and (places := await self._rows.below(database, digest(self.id))):
             for place in places:
                 self._check_sent_back(self._places, place)
             return await self._is_among(database, places)
         if at >= UNFINISHED:
             raise self.in_part(at)
-        self._check_sent_back(*self._row, at)
-        return not self._message._place or self._accept_bare_id()
+        self._check_sent_back(*self.id_row, at)
+        return not self.message._place or self._accept_bare_id()
 
     def note(self) -> str:
         """Return the note that names the message's own row."""
-        return row_note(*self._own)
+        return row_note(*self.own_row)
 
     def _check_sent_back(self, *row: object) -> None:
         """Reject a message that was sent back after that row was added. The row may stand for no work."""
-        if row_note(*row) in self._message._inbox_notes.split():
+        if row_note(*row) in self.message._inbox_notes.split():
             raise Reject(
                 f"the ID {self.id!r} was recorded and committed by the handler that sent the message back: if its work "
                 "is not done, send it again with a new ID; to postpone a message, roll back or use an outbox"
@@ -145,7 +198,7 @@ class Entry:
     async def _check_return(self, database: Database, id: str) -> None:
         """Reject a message that was handled here, and that a program has sent back with a suffix on its ID."""
         earlier, found, suffix = id.rpartition(ONWARD)
-        if not found or not self._message._place:
+        if not found or not self.message._place:
             return
         _, first, here, _ = self._place()
         source = suffix.rpartition("-")[2]
@@ -170,7 +223,7 @@ class Entry:
 
     def _new_row(self) -> Key:
         """Return the row by which an operator says that this very message is no repeat."""
-        place = place_of(self._message)
+        place = place_of(self.message)
         return self._places, "new." + digest(f"{self.id} {place.first} {place.position}", 16)
 
     def _used_id(self) -> Reject:
@@ -198,30 +251,22 @@ class Entry:
 
     def _accept_bare_id(self) -> bool:
         """Decide for an ID row without places, which says nothing about where its message came from."""
-        if is_direct(self._message):
+        if is_direct(self.message):
             return True
         raise Reject(
             f"an earlier release recorded the ID {self.id!r}, perhaps for another address or subscription: "
             "if this message is no repeat, send it again with a new ID"
         )
 
-    async def has_marker(self, database: Database) -> bool:
-        """Return whether the transaction of the claim is still open, or was committed."""
-        return await self._rows.has_marker(database, self._own)
-
-    async def finish(self, database: Database, may_have_committed: bool) -> bool:
-        """Replace the marker. It disappears with its transaction, so True proves that none of the work is lost."""
+    def closing_rows(self, may_have_committed: bool) -> dict[Key, int]:
+        """Return the rows that come with the end of its work."""
         closing = self._work_rows.at_finish(may_have_committed) if self._work_rows else {}
         if self.delivery and self.delivery.work_sent_to:
             places, sent = self._sent_row()
             closing[places, sent] = now()
             for address in self.delivery.work_sent_to:
                 closing[places, f"{sent}.{address}"] = now()
-        return await self._rows.finish(database, self._own, closing)
-
-    async def block(self, database: Database) -> None:
-        """Leave a marker, so that no inbox tries the message again."""
-        await self._rows.add(database, dict.fromkeys([self._row, self._own], self._rows.marker))
+        return closing
 
     async def lost_sends(self, database: Database) -> set[str] | None:
         """Return None unless the work for a repeated message has sent in a transaction of the broker that then failed.
@@ -236,7 +281,7 @@ class Entry:
         return {id.removeprefix(sent + ".") for id in await self._rows.below(database, sent)}
 
     def _sent_row(self) -> Key:
-        _, first, _, position = self._message._place or ("", "", "", 0)
+        _, first, _, position = self.message._place or ("", "", "", 0)
         copy = f" {self._replay}" if self._replay else ""  # it does not show that its original was rolled back
         return self._places, "sent." + digest(f"{self.id} {first} {position}{copy}")
 
@@ -248,8 +293,8 @@ class Entry:
         )
 
     def _place(self) -> list[str]:
-        assert self._message._place
-        *names, position = self._message._place
+        assert self.message._place
+        *names, position = self.message._place
         return [*(hash_name(str(name)) if name else "" for name in names), f"{position:x}"]
 
 

@@ -1,7 +1,7 @@
 """The outbox, in its blocking form and for asyncio."""
 
 import contextlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -19,7 +19,7 @@ from ._connections import Connections
 from ._database import Database, Dialect, adapt
 from ._locks import check_locks, lock_groups, order_key
 from ._outbox_claim import Claim
-from ._outbox_id import default_id, with_lineage
+from ._outbox_id import default_id, require_cause, with_lineage
 from ._outbox_insert import NewRow, insert, split
 from ._outbox_parts import replace_rivals
 from ._outbox_recorded import cause_in, identify_after_record
@@ -69,37 +69,43 @@ class OutboxCore:
         return self._table.ddl(Dialect.named(database))
 
     async def _add(
-        self, db: Any, messages: Sequence[tuple[str, Sendable]], duplicate_id: str | None = None, is_open: bool = False
+        self,
+        db: Any,
+        messages: Sequence[tuple[str, Sendable]],
+        duplicate_id: str | None = None,
+        is_open: bool = False,
+        keep: Callable[[Database, list[NewRow]], Awaitable[None]] | None = None,
     ) -> None:
-        """Store the messages in their order, once all have proved valid. is_open says that db is in a transaction."""
-        with contextlib.ExitStack() as span:
+        """Store the messages in their order, once all have proved valid. is_open says that db is in a transaction.
+
+        keep gets the rows instead of the table, and must pass them to _insert before the commit.
+        """
+        require_cause()
+        with contextlib.ExitStack() as span, contextlib.ExitStack() as undo:
             traced = []
             for address, message in messages:
                 span.close()  # only the last message's span covers the insert
                 traced.append((address, span.enter_context(self._tracing.sending(address, message))))
-            await self._store(adapt(db, self._awaited), traced, duplicate_id, is_open)
+            database = adapt(db, self._awaited)
+            if not is_open:
+                await database.suit_pooler()
+                await database.require_transaction()
+            await self._table.check(database)
+            self._claim.check()
+            rows = [await _make_row(database, to, as_message(each), duplicate_id, undo) for to, each in traced]
+            await (keep(database, rows) if keep else self._insert(database, rows, undo.pop_all))
+            undo.pop_all()
 
-    async def _store(
-        self, database: Database, messages: list[tuple[str, Sendable]], duplicate_id: str | None, is_open: bool
-    ) -> None:
-        if not is_open:
-            await database.suit_pooler()
-            await database.require_transaction()
-        await self._table.check(database)
-        self._claim.check()
-        rows: list[NewRow] = []
-        with contextlib.ExitStack() as undo:
-            for address, message in messages:
-                rows.append(await _make_row(database, address, as_message(message), duplicate_id, undo))
-            batches = await split(database, rows)
-            if groups := {row.order for row in rows if row.message.group_id}:
-                if not self._locks_checked:
-                    await check_locks(database, self._table, self._single_writer)
-                    self._locks_checked = True
-                await lock_groups(database, self._table, groups)  # before an insert assigns seq
-            for batch in batches:
-                await insert(database, self._table, batch, self._notify)
-                undo.pop_all()  # some rows may be committed now
+    async def _insert(self, database: Database, rows: list[NewRow], when_stored: Callable[[], object] = bool) -> None:
+        batches = await split(database, rows)
+        if groups := {row.order for row in rows if row.message.group_id}:
+            if not self._locks_checked:
+                await check_locks(database, self._table, self._single_writer)
+                self._locks_checked = True
+            await lock_groups(database, self._table, groups)  # before an insert assigns seq
+        for batch in batches:
+            await insert(database, self._table, batch, self._notify)
+            when_stored()  # some rows may be committed now
 
 
 class Outbox(OutboxCore):

@@ -7,7 +7,7 @@ gets another ID, so it is never skipped.
 import contextlib
 import secrets
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from dataclasses import replace
 
@@ -19,6 +19,7 @@ from .._onward import content_of
 
 # The name of the work that is running, how often it has added each content, and its lineage.
 _running: ContextVar[tuple[str, Counter[str], Work | None] | None] = ContextVar("oncemq_inbox_work", default=None)
+_lacks_cause: ContextVar[Callable[[], bool]] = ContextVar("oncemq_batch_work", default=bool)
 
 
 def name_work(table: str, consumer: str, id: str, message: Message) -> str:
@@ -38,13 +39,26 @@ def name_work(table: str, consumer: str, id: str, message: Message) -> str:
 
 
 @contextlib.contextmanager
-def ids_for(name: str, work: Work | None) -> Iterator[None]:
-    """Derive the IDs in the block from a result of name_work."""
-    token = _running.set((name, Counter(), work) if name else None)
+def ids_for(
+    name: str, work: Work | None, added: Counter[str] | None = None, lacks_cause: Callable[[], bool] = bool
+) -> Iterator[None]:
+    """Derive the IDs in the block from a result of name_work. added counts the contents of all blocks of that work."""
+    running = _running.set((name, Counter() if added is None else added, work) if name else None)
+    lacking = _lacks_cause.set(lacks_cause)
     try:
         yield
     finally:
-        _running.reset(token)
+        _running.reset(running)
+        _lacks_cause.reset(lacking)
+
+
+def require_cause() -> None:
+    """Raise TypeError in a batch's handler, unless a send has named its cause."""
+    if _lacks_cause.get()():
+        raise TypeError(
+            "a send from a batch must name its cause, so that a replay doubles nothing: call service.send with "
+            "cause=i for the value at index i, or with cause=oncemq.sql.BATCH if it belongs to the whole batch"
+        )
 
 
 def with_lineage(message: Message, own_id: bool) -> Message:

@@ -1,12 +1,14 @@
-"""The statements on an inbox's table. On PostgreSQL, a new message takes one round trip to claim, and one to finish.
+"""The statements on an inbox's table. On PostgreSQL, new messages take one round trip to claim, and one to finish.
 
 Neither of these reads the table, because at SERIALIZABLE a read would conflict with the inserts of other messages.
 """
 
 import enum
+import itertools
+import json
 import secrets
 import time
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from .._handler import Fatal
@@ -20,10 +22,20 @@ UNFINISHED = 1 << 62  # the lowest marker
 
 Key = tuple[str, str]
 """The columns consumer and id."""
+Claims = dict[Key, dict[Key, int]]
+"""The ID row of each message, with the further rows that it needs if it is new."""
+
+_FEW = 8  # rows, up to which plain statements cost less than those for many
+_AT_ONCE = 300  # rows; an old SQLite takes 999 arguments
 
 _ROW = " WHERE consumer = ? AND id = ?"
 _INSERT = "INSERT {ignore} INTO {table} (consumer, id, handled_at) "
 _UPDATE = "UPDATE {table} SET handled_at = ?" + _ROW
+_UPSERT = "INSERT INTO {table} (consumer, id, handled_at) {rows} "
+_OR_UPDATE = {
+    Dialect.MYSQL: "ON DUPLICATE KEY UPDATE handled_at = VALUES(handled_at)",
+    Dialect.SQLITE: "ON CONFLICT (consumer, id) DO UPDATE SET handled_at = excluded.handled_at",
+}
 _VALUES = "CAST(? AS text), CAST(? AS text), CAST(? AS bigint)"
 _SESSION = "current_setting('role') AS who, current_setting('search_path') AS path, txid_current() AS txid"
 # The work may have set a tenant's role or search path, which hides the table. Its deferred triggers need both again.
@@ -34,10 +46,19 @@ _HAS_USUAL_KEY = """EXISTS (SELECT FROM pg_constraint
     WHERE conrelid = to_regclass('{table}') AND pg_get_constraintdef(oid) = 'PRIMARY KEY (consumer, id)')
     OR EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('{table}') AND relkind = 'v' AND relname = 'oncemq_inbox')
     AS usual"""
-_UPSERT_MARKED = """WITH done AS (INSERT INTO {table} AS t (consumer, id, handled_at) VALUES {rows}
+# Many rows travel as JSON, because psycopg is slow with arrays. It is an object of objects, whose values are times.
+_GIVEN = """SELECT whose.key AS whose, item.key AS id, CAST(item.value AS bigint) AS at
+    FROM json_each(CAST(CAST(? AS text) AS json)) AS whose, json_each_text(whose.value) AS item"""
+# The order keeps two claims from deadlocking.
+_CLAIM_MANY = f"""WITH ids AS ({_INSERT}SELECT CAST(? AS text), id, CAST(? AS bigint)
+        FROM json_array_elements_text(CAST(CAST(? AS text) AS json)) AS id {{if_new}} RETURNING id),
+    further AS ({_INSERT}SELECT CAST(? AS text), id, at FROM ({_GIVEN}) AS given
+        WHERE whose COLLATE "C" IN (TABLE ids) ORDER BY id COLLATE "C" {{if_new}} RETURNING id)
+SELECT (SELECT CAST(json_agg(id) AS text) FROM ids) AS ids, (SELECT CAST(json_agg(id) AS text) FROM further) AS more"""
+_UPSERT_MARKED = """WITH done AS (INSERT INTO {table} AS t (consumer, id, handled_at) {rows}
     ON CONFLICT (consumer, id) DO UPDATE SET handled_at = ? WHERE t.handled_at = ? RETURNING id, handled_at)"""
 # The same for a table whose key may have further columns, which ON CONFLICT would have to name.
-_UPDATE_MARKED = """WITH given (consumer, id, handled_at) AS (VALUES {rows}),
+_UPDATE_MARKED = """WITH given (consumer, id, handled_at) AS ({rows}),
     times (finished, marker) AS (VALUES (CAST(? AS bigint), CAST(? AS bigint))),
     unmarked AS (UPDATE {table} SET handled_at = (SELECT finished FROM times)
         WHERE (consumer, id, handled_at) IN (TABLE given) RETURNING id, handled_at),
@@ -84,44 +105,75 @@ class Rows:
         self.marks = marks
         self.marker = UNFINISHED + secrets.randbits(62) if marks else now()
         """What the attempt's own rows hold at first."""
-        self.added: set[Key] = set()
+        self.work_ends: dict[str, int] = {}
+        """The times of the rows that complete other work, once they are read under its lock."""
         self._marked: list[Key] = []
         self._scope: list[str | int] = []  # PostgreSQL's role and search path before the work
         self._transaction_id = 0
         self._has_usual_key = True  # on PostgreSQL, the primary key is that of create_table
 
-    async def claim(self, database: Database, key: Key, further: dict[Key, int]) -> bool:
-        """Insert the ID row, and return whether it is new. Only then insert the further rows."""
+    async def claim(self, database: Database, claims: Claims) -> set[Key]:
+        """Insert the ID rows, and the further rows of those that are new. Return the rows that it has added."""
         await self.table.check(database)
         if database.dialect is Dialect.POSTGRES:
-            rows = {key: self.marker} | further
-            columns = (_SESSION, _HAS_USUAL_KEY, WAIT_FOR_DISK)
-            values = await self._add_at_once(database, rows, *columns, if_first_is_new=True)
-            role, path, self._transaction_id, self._has_usual_key, _ = values
-            self._scope = [text_of(role), text_of(path)]
-            return key in self.added
+            return await self._claim_at_once(database, claims)
         if database.dialect is Dialect.MYSQL and self.marks:  # the work may run USE
             session = await database.execute("SELECT COALESCE(DATABASE(), ''), @@max_allowed_packet")
             schema, database.max_packet = session.rows[0]
             self.table = self.table.pinned_to(text_of(schema))
-        await self.add(database, {key: self.marker})
-        if key in self.added:
-            await self.add(database, further)
-        return key in self.added
+        if len(claims) > 1 and await self._add_all_or_none(database, rows := self._all_rows(claims)):
+            return self._note_added(rows, rows)
+        added: set[Key] = set()
+        for key in sorted(claims):
+            if await self.add(database, {key: self.marker}):
+                added |= {key} | await self.add(database, claims[key])
+        return added
 
-    async def add(self, database: Database, rows: dict[Key, int]) -> None:
-        """Insert those of the rows that are missing, in their order, and note them in added."""
+    def _all_rows(self, claims: Claims) -> dict[Key, int]:
+        return dict.fromkeys(claims, self.marker) | {key: at for each in claims.values() for key, at in each.items()}
+
+    async def _claim_at_once(self, database: Database, claims: Claims) -> set[Key]:
+        rows, columns = self._all_rows(claims), (_SESSION, _HAS_USUAL_KEY, WAIT_FOR_DISK)
+        if len(claims) == 1:
+            added, values = await self._add_at_once(database, rows, *columns, if_first_is_new=True)
+        else:
+            consumer = next(iter(claims))[0]
+            further = {key[1]: {id: at for (_, id), at in each.items()} for key, each in claims.items()}
+            arguments = consumer, self.marker, _json(sorted(further)), self.places, _json(further)
+            found = (await self.table.run(database, ", ".join([_CLAIM_MANY, *columns]), *arguments)).rows[0]
+            ids, others = (json.loads(each or "[]") for each in found[:2])
+            added = self._note_added(rows, [(consumer, id) for id in ids] + [(self.places, id) for id in others])
+            values = found[2:]
+        role, path, self._transaction_id, self._has_usual_key, _ = values
+        self._scope = [text_of(role), text_of(path)]
+        return added
+
+    async def _add_all_or_none(self, database: Database, rows: dict[Key, int]) -> bool:
+        """MySQL and SQLite tell only how many rows were new."""
+        await database.execute("SAVEPOINT oncemq_claim")
+        if await self._insert_many(database, rows, _INSERT + "{rows} {if_new}") == len(rows):
+            return True
+        await database.execute("ROLLBACK TO SAVEPOINT oncemq_claim")
+        return False
+
+    async def _insert_many(self, database: Database, rows: dict[Key, int], template: str) -> int:
+        ordered, changed = sorted(rows.items()), 0
+        for start in range(0, len(ordered), _AT_ONCE):
+            some = dict(ordered[start : start + _AT_ONCE])
+            statement = template.replace("{rows}", "VALUES " + ", ".join(["(?, ?, ?)"] * len(some)))
+            changed += (await self.table.run(database, statement, *_flat(some))).changed
+        return changed
+
+    async def add(self, database: Database, rows: dict[Key, int]) -> set[Key]:
+        """Insert those of the rows that are missing, in their order, and return them."""
         if database.dialect is Dialect.POSTGRES and len(rows) > 1:
-            await self._add_at_once(database, rows, if_first_is_new=False)
-            return
-        for key, at in rows.items():
-            if await self._insert(database, key, at):
-                self._note_added(key, at)
+            return (await self._add_at_once(database, rows, if_first_is_new=False))[0]
+        return self._note_added(rows, [key for key, at in rows.items() if await self._insert(database, key, at)])
 
     async def _add_at_once(
         self, database: Database, rows: dict[Key, int], *columns: str, if_first_is_new: bool
-    ) -> tuple[Any, ...]:
-        """Return the columns' values. Each row has its own INSERT, because RETURNING id needs a further right."""
+    ) -> tuple[set[Key], tuple[Any, ...]]:
+        """Also return the columns' values. Each row has its own INSERT, because RETURNING id needs a further right."""
         inserts, results = [], []
         for number in range(len(rows)):
             source = " FROM r0" if number and if_first_is_new else ""
@@ -131,10 +183,7 @@ class Rows:
         found = (await self.table.run(database, statement, *_flat(rows))).rows
         if not found:  # as in psycopg's pipeline mode
             raise Fatal("the database connection does not report how many rows a statement has changed")
-        for (key, at), is_new in zip(rows.items(), found[0], strict=False):
-            if is_new:
-                self._note_added(key, at)
-        return found[0][len(rows) :]
+        return self._note_added(rows, list(itertools.compress(rows, found[0]))), found[0][len(rows) :]
 
     async def _insert(self, database: Database, key: Key, at: int) -> bool:
         changed = (await self.table.run(database, _INSERT + "VALUES (?, ?, ?) {if_new}", *key, at)).changed
@@ -142,10 +191,9 @@ class Rows:
             raise Fatal("the database connection does not report how many rows a statement has changed")
         return changed == 1
 
-    def _note_added(self, key: Key, at: int) -> None:
-        self.added.add(key)
-        if at >= UNFINISHED:
-            self._marked.append(key)
+    def _note_added(self, rows: dict[Key, int], added: Collection[Key]) -> set[Key]:
+        self._marked += [key for key in added if rows[key] >= UNFINISHED]
+        return set(added)
 
     async def update(self, database: Database, key: Key, at: int) -> None:
         """Set a row's time or marker, which locks it."""
@@ -166,10 +214,20 @@ class Rows:
             await database.execute(Statement(block, [self.places]).inline())
 
     async def withdraw(self, database: Database, keys: Iterable[Key]) -> None:
-        """Give added rows a name that means nothing. Only clean has the right to delete."""
+        """Give rows that it has added a name that means nothing. Only clean has the right to delete."""
         rename = "UPDATE {table} SET consumer = ?, id = ?" + _ROW
-        for key in self.added.intersection(keys):
+        for key in keys:
             await self.table.run(database, rename, self.places, "ended." + secrets.token_hex(16), *key)
+
+    async def add_witness(self, database: Database) -> Key:
+        """Add a row that means nothing. It disappears with a rollback to an earlier savepoint."""
+        key = self.places, "ended." + secrets.token_hex(16)
+        await self._insert(database, key, now())
+        return key
+
+    async def take_witness(self, database: Database, key: Key) -> bool:
+        """Delete such a row, and return whether it was still there."""
+        return (await self.table.run(database, "DELETE FROM {table}" + _ROW, *key)).changed == 1
 
     async def has(self, database: Database, key: Key) -> bool:
         """Try to insert the row. A query would not wait for another insert, and on MySQL it would lock a gap."""
@@ -215,9 +273,14 @@ class Rows:
         if database.dialect is Dialect.POSTGRES:
             return await self._finish_at_once(database, key, dict.fromkeys(self._marked, self.marker) | closing)
         at = now()
-        for each in self._marked:
-            if not await self._replace_marker(database, each, at) and each == key:
-                return False
+        if not await self._replace_marker(database, key, at):
+            return False
+        others = {each: at for each in self._marked if each != key}
+        if len(others) > 2:  # with a list of keys, MySQL may scan the rows of other transactions, and wait for them
+            await self._insert_many(database, others, _UPSERT + _OR_UPDATE[database.dialect])
+        else:
+            for each in others:
+                await self._replace_marker(database, each, at)
         await self.add(database, closing)
         return True
 
@@ -228,9 +291,9 @@ class Rows:
 
     async def _finish_at_once(self, database: Database, key: Key, rows: dict[Key, int]) -> bool:
         write = _UPSERT_MARKED if self._has_usual_key else _UPDATE_MARKED
-        values = ", ".join([f"({_VALUES})"] * len(rows))
-        text = self.table.fill(database.dialect, write.replace("{rows}", values) + _FINISH)
-        finish = Statement(text, [*_flat(rows), now(), self.marker, key[1], self.marker])
+        source, arguments = _source(rows)
+        text = self.table.fill(database.dialect, write.replace("{rows}", source) + _FINISH)
+        finish = Statement(text, [*arguments, now(), self.marker, key[1], self.marker])
         try:
             await database.execute_together(Statement(_ENTER, self._scope), finish)
         except Exception as error:
@@ -238,6 +301,20 @@ class Rows:
                 raise
             return False
         return True
+
+
+def _source(rows: dict[Key, int]) -> tuple[str, list[str | int]]:
+    """Return PostgreSQL's query for the rows, and its arguments."""
+    if len(rows) <= _FEW:
+        return "VALUES " + ", ".join([f"({_VALUES})"] * len(rows)), _flat(rows)
+    by_consumer: dict[str, dict[str, int]] = {}
+    for (consumer, id), at in rows.items():
+        by_consumer.setdefault(consumer, {})[id] = at
+    return _GIVEN, [_json(by_consumer)]
+
+
+def _json(value: object) -> str:
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
 def _flat(rows: dict[Key, int]) -> list[str | int]:

@@ -6,59 +6,40 @@ import os
 import time
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any, Self, TypeVar
 
-from .. import _client, aio
-from .._connection import Source
+from .. import aio
+from .._batch import Batching
 from .._core import ClientCore, WorkerGroup, check_timeout
 from .._deadline import Deadline
 from .._errors import Error
 from .._handler import check_handler
 from .._loop import Suspending
-from .._message import Message, json_message
 from .._pool import log
 from .._sigterm import StopOnSigterm
 from .._waiting import Blocking, block, blocking
+from ._batch_sends import Cause
 from ._connections import Connections, close_connection
 from ._database import Dialect, adapt
 from ._ledger import consumer_keys
 from ._outbox import pairs
 from ._outbox_claim import BROKER_WAIT, OtherCluster
-from ._outbox_status import OutboxStatus, read_status
 from ._relay import Relay
-from ._service_call import run_call
+from ._service_call import Consumer
 from ._service_deliver import Delivered, deliver
 from ._service_guard import Guard, guarded, latest
+from ._service_health import Health, check_health
 from ._service_pool import Pool, check_level, missing_limits
+from ._service_send import message_of, store
 from ._service_tables import Tables
 from ._service_work import Attempt, Handler, count_needed, current, divide, kind_of, transact
 from ._silence import SILENCE
 
 _F = TypeVar("_F", bound=Callable[..., Any])
 _RESTART_PAUSE = 5  # seconds after which a part that has failed starts again
-
-
-@dataclass(frozen=True)
-class Health:
-    """The state of a service."""
-
-    database: bool
-    """Whether a transaction that sends would commit."""
-    broker: bool
-    """Whether the broker answers, and all handlers have attached."""
-    outbox: OutboxStatus | None
-    """It is None unless database is true and the user may read the table."""
-    handlers_hang: bool = False
-    """Whether all handlers of some address have outlived their time limit. If that lasts, only a restart helps."""
-
-
-def _message_of(value: object, fields: dict[str, Any]) -> Message:
-    if isinstance(value, Message) and fields:
-        raise TypeError("want either a message, or a value and its fields")
-    return value if isinstance(value, Message) else json_message(value, **fields)
 
 
 def _refuse_nesting() -> None:
@@ -145,22 +126,54 @@ class _Core:
         concurrency is 4, or less in a small pool. Raises ValueError after start, and for an address's second handler.
         At its time limit, a handler loses its transaction and then its message, but keeps its place until it returns.
         """
+        return self._register(address, concurrency, timeout, isolation, inbox, None)
+
+    def handle_batch(
+        self,
+        address: str,
+        *,
+        size: int = 100,
+        max_bytes: int = 4 << 20,
+        wait: float = 0,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+        isolation: str | None = None,
+        inbox: str | None = None,
+    ) -> Callable[[_F], _F]:
+        """Like handle, for a function of (db, values) that gets a new list in each call. Annotate that as list[T].
+
+        A batch has up to size messages, at most 1,000, and ends with the one that reaches max_bytes. It takes what is
+        ready, or waits for more until wait seconds after its first. timeout is for one call. If the function raises,
+        it is called again for smaller batches, and only a message that fails alone counts that. Each send must name its
+        cause. Raises ValueError for a bad option.
+        """
+        return self._register(address, concurrency, timeout, isolation, inbox, Batching(size, max_bytes, wait))
+
+    def _register(
+        self,
+        address: str,
+        concurrency: int | None,
+        timeout: float | None,
+        isolation: str | None,
+        inbox: str | None,
+        batching: Batching | None,
+    ) -> Callable[[_F], _F]:
         address = self._full(address)
         if concurrency is not None and (not isinstance(concurrency, int) or concurrency < 1):
             raise ValueError(f"the concurrency is {concurrency!r}: want a whole number from 1")
         seconds = self._timeout if timeout is None else check_timeout(timeout)
-        level = check_level(isolation) or self._level
+        level, outbox = check_level(isolation) or self._level, self._tables.outbox
 
         def add(function: _F) -> _F:
-            check_handler(function, self._awaited, "(db, value)")
+            check_handler(function, self._awaited, "(db, values)" if batching else "(db, value)")
             if self._is_running() or address in self._handlers:
                 raise ValueError(f"the service has started, or has a handler for {address!r} already")
             name = address.partition("::")[2]
             if name and any(other.partition("::")[2] == name for other in self._handlers):
                 raise ValueError(f"another topic has the subscription {name!r}: name each, as in topic://TOPIC::NAME")
-            own_inbox = self._tables.inbox(inbox or self._name)
+            kind, own_inbox = kind_of(function, bool(batching)), self._tables.inbox(inbox or self._name)
             self._handlers[address] = Handler(
-                function, kind_of(function), concurrency, seconds, level, own_inbox, self._pool
+                function, address, kind, concurrency, seconds, level, own_inbox, outbox, self._pool, batching
             )
             longest = max(self._timeout, *(each.timeout for each in self._handlers.values()))
             self._pool.fit(count_needed(self._handlers, self._reserved), longest)
@@ -173,9 +186,16 @@ class _Core:
 
     @property
     def attempt(self) -> Attempt:
-        """What the calling handler may know about its call. Elsewhere it raises Error."""
-        if attempt := current.get(None):
-            return attempt
+        """What the calling handler may know about its call. Elsewhere, and in a batch, it raises Error."""
+        if isinstance(current.get(None), list):
+            raise Error("a batch has an attempt for each message: read service.attempts")
+        return self.attempts[0]
+
+    @property
+    def attempts(self) -> list[Attempt]:
+        """The attempt of each value of the calling handler. They share a signal. Elsewhere it raises Error."""
+        if found := current.get(None):
+            return found.copy() if isinstance(found, list) else [found]
         raise Error("only a handler has an attempt: read it there, and pass it to other threads")
 
     def ddl(self, database: str) -> list[str]:
@@ -245,29 +265,21 @@ class _Core:
         else:
             await self._prepare()
 
-    def _send(self, db: Any, address: str, value: object, **fields: Any) -> Coroutine[Any, Any, None]:
-        """Do Outbox.add for a Message, or for json_message(value, **fields). It needs neither the broker nor start."""
-        return self._store(db, [(address, _message_of(value, fields))])
+    def _send(
+        self, db: Any, address: str, value: object, *, cause: int | Cause | None = None, **fields: Any
+    ) -> Coroutine[Any, Any, None]:
+        """Do Outbox.add for a Message, or for json_message(value, **fields). It needs neither the broker nor start.
 
-    def _send_all(self, db: Any, messages: Iterable[tuple[str, object]]) -> Coroutine[Any, Any, None]:
+        A batch's handler must give the cause: the index of a value in the list as it got that, or oncemq.sql.BATCH.
+        """
+        return store(self._tables.outbox, self._prepare_for, db, [(address, message_of(value, fields))], cause)
+
+    def _send_all(
+        self, db: Any, messages: Iterable[tuple[str, object]], *, cause: int | Cause | None = None
+    ) -> Coroutine[Any, Any, None]:
         """Do send for each pair of an address and a value, as Outbox.add_all does. For fields, use json_message."""
-        return self._store(db, [(address, _message_of(value, {})) for address, value in pairs(messages)])
-
-    def _store(self, db: Any, messages: list[tuple[str, Message]]) -> Coroutine[Any, Any, None]:
-        guard = latest.get()
-        own = guard if guard and guard.is_running and guard.database.db is db else None
-        sends = own.sends if own else []
-        sends.append(None)
-
-        async def add(number: int) -> None:
-            sends[number] = False
-            await self._prepare_for(db)
-            await self._tables.outbox._add(db, messages, is_open=bool(own and own.is_open()))
-            sends[number] = bool(messages)
-            if guard:  # db may be Django's proxy for the guard's connection
-                guard.has_sent = True
-
-        return add(len(sends) - 1)
+        made = [(address, message_of(value, {})) for address, value in pairs(messages)]
+        return store(self._tables.outbox, self._prepare_for, db, made, cause)
 
     @contextlib.asynccontextmanager
     async def _transaction(self, *, isolation: str | None = None) -> AsyncIterator[Any]:
@@ -291,12 +303,12 @@ class _Core:
         """Call the address's handler once, for a unit test, with what send would send. It needs no broker or start.
 
         The transaction commits or rolls back as usual, but its messages are returned instead of sent. Each call is a
-        new message. Raises ValueError if the address has no handler.
+        new message, which a batch's handler gets alone. Raises ValueError if the address has no handler.
         """
         handler = self._handlers.get(self._full(address))
         if not handler:
             raise ValueError(f"the service has no handler for {address!r}, only for {list(self._handlers)}")
-        message = _message_of(value, fields)
+        message = message_of(value, fields)
         _refuse_nesting()
         await self._prepare_here()
         level = None if self._pool.is_in_atomic_block() else handler.level  # a test's transaction has its own
@@ -358,28 +370,11 @@ class _Core:
             await client.pool.waiter.sleep(pause, stopped)
 
     async def _consume(self, address: str, count: int) -> None:
-        handler = self._handlers[address]
-        borrow = partial(Connections(self._pool.connect, self._awaited).use, max(handler.timeout, SILENCE))
-
-        async def handle(tx: Any, message: Message) -> None:
-            call = group.running.calls[tx._core.state.subject.key]
-            try:
-                await run_call(handler, borrow, message, call, group.running, self._client.pool, self._is_grace_over)
-            except Exception as error:
-                if not call.taken_for:
-                    self._report(error, is_logged=True)
-                raise
-            finally:
-                self._wake_after(latest.get())
-                self._pool.renew_others()
-
-        bind = partial(aio._bind, handle) if self._awaited else partial(_client._bind, blocking(handle))
-        group = WorkerGroup(self._client, Source(address), bind, count, 1, partial(self._attached.add, address))
-        group.running.on_error = partial(self._report, is_logged=True)
-        self._groups[address] = group
+        consumer = Consumer(self._handlers[address], self._client, self._is_grace_over, self._report, self._wake_after)
+        self._groups[address] = consumer.open(count, partial(self._attached.add, address))
         if self._is_stopping():
             return
-        workers = await self._pool.wait([self._pool.spawn(group.work) for _ in range(count)], None)
+        workers = await self._pool.wait([self._pool.spawn(consumer.work) for _ in range(count)], None)
         self._attached.discard(address)
         for each in workers:
             each.result()
@@ -430,25 +425,12 @@ class _Core:
 
     async def _health(self) -> Health:
         """Return the state within 5 s. It raises nothing, and reads every row of the outbox."""
-        is_writable = False  # even if the status takes too long, or the user may not read it
-
-        async def ask_database() -> OutboxStatus:
-            nonlocal is_writable
-            await self._prepare()
-            async with guarded(self._pool, 4) as guard:
-                await self._tables.check_writable(guard.database)
-            is_writable = True
-            async with guarded(self._pool, 4) as guard:  # the first has SQLite's lock
-                return await read_status(guard.database, self._tables.outbox._table)
 
         async def ask_broker() -> bool:
             return self._is_running() and self._attached >= set(self._handlers) and await self._client.is_connected(3)
 
-        database, broker = map(self._pool.spawn, [ask_database, ask_broker])
-        done = await self._pool.wait([database, broker], 4.5)
-        answers = {each: each.result() for each in done if not each.exception()}
-        handlers_hang = any(group.running.all_hang() for group in self._groups.copy().values())
-        return Health(is_writable, answers.get(broker, False), answers.get(database), handlers_hang)
+        health = await check_health(self._pool, self._tables, self._prepare, ask_broker)
+        return replace(health, handlers_hang=any(group.running.all_hang() for group in self._groups.copy().values()))
 
 
 class Service(_Core):

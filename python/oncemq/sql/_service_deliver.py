@@ -42,7 +42,7 @@ async def deliver(handler: Handler, address: str, message: Message) -> Delivered
 
     token = stored.set(lambda table, added: rows.extend((table, row) for row in added))
     try:
-        await handler.handle(partial(handler.pool.lend, handler.timeout), received, 1, after=withdraw)
+        await handler.handle(partial(handler.pool.lend, handler.timeout), [(received, 1)], after=withdraw)
     except Fatal:
         raise
     except Exception as error:

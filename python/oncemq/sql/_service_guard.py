@@ -15,6 +15,7 @@ from typing import Any
 from .._errors import Error, RetryLater
 from .._pool import log
 from .._waiting import block
+from ._batch_sends import BatchSends
 from ._classify import has_sqlstate, is_transient
 from ._connections import close_connection, transaction
 from ._database import Database, Dialect, SQLAlchemy, resolved
@@ -48,6 +49,7 @@ class Guard(Limit):
         self.signal = threading.Event()
         self.sends: list[bool | None] = []  # whether each send has stored its message; None until it is awaited
         self.has_sent = False
+        self.batch: BatchSends | None = None
         self.when_ignored: Callable[[], object] | None = None
         """With asyncio, a new thread calls it if the work goes on long after the limit, as it may block the loop."""
         self._pool = pool
@@ -139,6 +141,10 @@ class Guard(Limit):
             self._is_detached = True
         elif self.is_running and self._django_pool is not None:
             write_off(self._django_pool, self._driver)
+
+    def watches(self, driver: object) -> bool:
+        """Return whether that is the connection of its transaction."""
+        return driver is self._driver
 
     def is_open(self) -> bool:
         """Return whether the next statement certainly does not commit by itself."""

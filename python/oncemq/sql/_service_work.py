@@ -3,23 +3,28 @@
 import contextlib
 import inspect
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Sequence
 from contextvars import ContextVar
 from dataclasses import dataclass
 from types import SimpleNamespace
-from typing import Any, NamedTuple, get_origin, get_type_hints
+from typing import Any, NamedTuple, get_args, get_origin, get_type_hints
 
+from .._batch import Batching
 from .._errors import Error, Reject
 from .._handler import NOT_ASYNC
 from .._message import Message
 from .._waiting import blocking
+from ._attempt import Attempt as InboxAttempt
 from ._attempt import Borrow
+from ._batch_sends import BatchSends
 from ._classify import has_sqlstate, is_mysql_rollback, is_transient
-from ._database import Database, Dialect, NoTransaction
+from ._database import Database, Dialect, NoTransaction, adapt
 from ._durability import WAIT_FOR_DISK
 from ._inbox import AsyncInbox, Inbox
 from ._ledger import consumer_keys
 from ._libpq import committing_with
+from ._outbox import OutboxCore
+from ._outbox_id import ids_for
 from ._rows import Rows
 from ._service_guard import Guard, guarded
 from ._service_pool import Pool
@@ -41,7 +46,7 @@ class CommitUnknown(Error):
 
 @dataclass(frozen=True)
 class Attempt:
-    """One call of a handler."""
+    """One message in one call of a handler."""
 
     message: Message[Any]
     number: int
@@ -50,7 +55,7 @@ class Attempt:
     """It is set at the time limit, and when a stop's grace ends. The transaction is then rolled back."""
 
 
-current: ContextVar[Attempt] = ContextVar("oncemq_attempt")
+current: ContextVar[Attempt | list[Attempt]] = ContextVar("oncemq_attempt")
 
 
 @contextlib.asynccontextmanager
@@ -90,27 +95,37 @@ async def transact(pool: Pool, seconds: float, level: str | None, inbox: Inbox |
 
 
 class Handler(NamedTuple):
-    """One call of Service.handle. kind is the type of the function's value, or None for any JSON."""
+    """One call of Service.handle or handle_batch. kind is the type of a value, or None for any JSON."""
 
     function: Callable[[Any, Any], Any]
+    address: str
     kind: Any
     concurrency: int | None
     timeout: float
     level: str | None
     inbox: Inbox | AsyncInbox
+    outbox: OutboxCore
     pool: Pool
+    batching: Batching | None
+
+    def wants_message(self) -> bool:
+        """Return whether a value is the message itself."""
+        return (get_origin(self.kind) or self.kind) is Message
 
     async def handle(
         self,
         borrow: Borrow,
-        message: Message,
-        number: int,
+        deliveries: list[tuple[Message, int]],
         is_stopped: Callable[[], bool] = bool,
         before: Callable[[Guard], object] = bool,
         after: Callable[[Database], Awaitable[None]] | None = None,
     ) -> None:
-        """Let the inbox do the work, under a guard whose time limit runs from the function's start to its end."""
-        value = message if (get_origin(self.kind) or self.kind) is Message else message.read_json(self.kind)
+        """Let the inbox do the work, under a guard whose time limit runs from the function's start to its end.
+
+        Each message comes with the number of its delivery.
+        """
+        wants_message = self.wants_message()
+        read = {id(each): (each if wants_message else each.read_json(self.kind), number) for each, number in deliveries}
         database: Database
         guard: Guard | None = None
 
@@ -121,16 +136,19 @@ class Handler(NamedTuple):
                 database.is_direct = True
                 yield database
 
-        async def work(db: Any, _: Message) -> object:
+        async def work(db: Any, attempt: InboxAttempt) -> object:
             nonlocal guard
             guard = Guard(self.pool, database, await database.driver(), self.timeout, is_stopped)
             before(guard)
             await guarding.enter_async_context(guard.watching())
-            guarding.callback(current.reset, current.set(Attempt(message, number, guard.signal)))
+            new = [(each.message, *read[id(each.message)]) for each in attempt.todo]
+            attempts = [Attempt(message, number, guard.signal) for message, _, number in new]
+            guarding.callback(current.reset, current.set(attempts if self.batching else attempts[0]))
             async with guard.running():
-                result = self.function(db, value)
-                if self.pool.awaited:
-                    result = await result if inspect.isawaitable(result) else NOT_ASYNC
+                if self.batching:
+                    result = await self._call_for_batch(db, [value for _, value, _ in new], attempt, guard)
+                else:
+                    result = await self._call(db, new[0][1])
             guard.allow_commit()
             if after:
                 await after(database)
@@ -138,18 +156,37 @@ class Handler(NamedTuple):
 
         try:
             async with contextlib.AsyncExitStack() as guarding:
-                await self.inbox._run(begin, message, work if self.pool.awaited else blocking(work))
+                messages = [message for message, _ in deliveries]
+                await self.inbox._run(begin, messages, work if self.pool.awaited else blocking(work))
         except Exception as error:
             if not guard or not guard.has_passed or isinstance(error, Reject):
                 raise
             raise guard.verdict() from error
 
+    async def _call(self, db: Any, value: object) -> object:
+        result = self.function(db, value)
+        if self.pool.awaited:
+            return await result if inspect.isawaitable(result) else NOT_ASYNC
+        return result
 
-def kind_of(function: Callable[..., object]) -> Any:
-    """Return the annotation of the second parameter, or None. That of the first need not exist at run time."""
+    async def _call_for_batch(self, db: Any, values: list[object], attempt: InboxAttempt, guard: Guard) -> object:
+        spans = self.outbox._tracing.processing_all(self.address, [each.message for each in attempt.todo])
+        with spans as resume, ids_for("", None, lacks_cause=lambda: guard.is_running):
+            guard.batch = BatchSends(attempt, resume)
+            result = await self._call(db, values)
+            await guard.batch.store(self.outbox, adapt(db, self.pool.awaited))
+        return result
+
+
+def kind_of(function: Callable[..., object], is_batch: bool) -> Any:
+    """Return the type of a value, or None. The first parameter's annotation need not exist at run time."""
     annotations = [each.annotation for each in inspect.signature(function).parameters.values()]
     holder = SimpleNamespace(__annotations__={"value": annotations[1] if annotations[1:] else Any})
     kind = get_type_hints(holder, getattr(inspect.unwrap(function), "__globals__", {}), include_extras=True)["value"]
+    if is_batch and kind not in (Any, inspect.Parameter.empty):
+        if (get_origin(kind) or kind) not in (list, Sequence, Collection, Iterable):
+            raise TypeError(f"a batch's handler gets a list, not {kind}: annotate its values as in list[Order]")
+        kind = next(iter(get_args(kind)), Any)
     return None if kind in (Any, inspect.Parameter.empty) else kind
 
 

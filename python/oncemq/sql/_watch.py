@@ -49,6 +49,7 @@ class Watch:
         self.may_have_ended = False
         """Whether the function may have ended the transaction. A lost connection does not count."""
         self.has_seen_statements = False
+        self.may_have_savepoint = False
         self.sees_rollbacks = True
         """Whether the hooks report the driver's method rollback."""
         self.wants_close = False
@@ -74,6 +75,7 @@ class Watch:
             return
         self.has_seen_statements = True
         verb, is_script, rolls_back = _read(statement)
+        self.may_have_savepoint |= is_script or verb in ("SAVEPOINT", "")
         if rolls_back and not is_script:
             await self.settle(database)
             self.note_end()

@@ -15,8 +15,10 @@ from ._rows import UNFINISHED, Key, Lock, Rows, now
 class WorkRows:
     """The rows for one attempt's work, and for the steps that have led to its message, which has that ID."""
 
-    def __init__(self, rows: Rows, work: Work, id: str) -> None:
+    def __init__(self, rows: Rows, work: Work, id: str, added: set[Key]) -> None:
+        """added has the rows that were missing before this message. Its entry shares that set."""
         self._rows = rows
+        self._added = added
         self._work = work
         self._id = id
         self._handled: set[str] = set()  # the steps of an earlier attempt whose messages the inbox has handled
@@ -63,7 +65,7 @@ class WorkRows:
             return True
         if work.is_replayed:
             await self._check_not_passed(database)
-        await self._rows.add(database, self._with_locks(work.lineage[:-1]))
+        self._added |= await self._rows.add(database, self._with_locks(work.lineage[:-1]))
         for step in reversed(work.lineage):
             if step == work.lineage[0] and work.is_cut:
                 await self._cross_gap(database)
@@ -87,6 +89,12 @@ class WorkRows:
         name = step.partition(".")[0]
         if not self._existed(name):
             return False
+        ends = self._rows.work_ends
+        if name not in ends:  # many messages of a batch may come from the same work
+            ends[name] = await self._read_end(database, name)
+        return ends[name] > self._work.sent  # an older row is left over from another message with the same ID
+
+    async def _read_end(self, database: Database, name: str) -> int:
         if await self._rows.read(database, self._key(name), await self._shared_lock(database)) >= UNFINISHED:
             raise Reject(
                 "the work that sent this message is being done again, and is committed in part: "
@@ -94,9 +102,8 @@ class WorkRows:
             )
         done = self._key(name + ".done")
         if database.dialect is Dialect.MYSQL and not await self._rows.has(database, done):
-            return False
-        # An older row is left over from another message with the same ID.
-        return await self._rows.read(database, done) > self._work.sent
+            return 0
+        return await self._rows.read(database, done)
 
     async def _shared_lock(self, database: Database) -> Lock:
         """PostgreSQL's needs the right to update, which record can do without."""
@@ -111,7 +118,7 @@ class WorkRows:
                 f"the work that sent the ID {self._id!r} was done again after a restore: "
                 "if this message is still needed, send it again with a new ID"
             )
-        await self._rows.withdraw(database, map(self._key, self._work.lineage))
+        await self._rows.withdraw(database, self._added.intersection(map(self._key, self._work.lineage)))
 
     async def _cross_gap(self, database: Database) -> None:
         """Accept a lineage with unknown steps, unless a replay may do those again."""
@@ -120,7 +127,7 @@ class WorkRows:
                 f"the inbox lacks the work that led to the ID {self._id!r}: after a restore, retry once the replay is "
                 "handled; otherwise send it again with a new ID"
             )
-        await self._rows.add(database, {self._key(self._work.root + ".cut"): now()})
+        self._added |= await self._rows.add(database, {self._key(self._work.root + ".cut"): now()})
 
     async def _read_earlier_attempt(self, database: Database) -> None:
         """Lock the work. Raises Reject if at_finish may have to roll it back, and could not."""
@@ -150,7 +157,7 @@ class WorkRows:
         return {self._key(name): now() for step in reversed(steps) for name in (step.partition(".")[0], step)}
 
     def _existed(self, name: str) -> bool:
-        return self._key(name) not in self._rows.added
+        return self._key(name) not in self._added
 
     def _key(self, name: str) -> Key:
         return self._rows.places, "work." + name

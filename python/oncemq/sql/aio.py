@@ -6,9 +6,10 @@ SQLAlchemy.
     await client.consume("payments", inbox.handler(pool.acquire, book), concurrency=8)
 """
 
+from ._batch_sends import BATCH
 from ._database import NoTransaction
 from ._inbox import AsyncInbox as Inbox
 from ._outbox import AsyncOutbox as Outbox
 from ._service import AsyncService as Service
 
-__all__ = ["Inbox", "NoTransaction", "Outbox", "Service"]
+__all__ = ["BATCH", "Inbox", "NoTransaction", "Outbox", "Service"]

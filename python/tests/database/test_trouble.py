@@ -125,8 +125,7 @@ def test_relay_deletes_a_batch_at_once_and_past_an_uncommitted_row(site, client,
         relay_one(site, client, pool, lambda: contextlib.nullcontext(db), rows=200)
     with db, db.cursor() as cursor:
         cursor.execute("SHOW SESSION STATUS LIKE 'Com_delete%'")
-        # The second statement gives up the development node's claim on the outbox.
-        assert safe_updates or sum(int(row["Value"]) for row in cursor) == 2
+        assert safe_updates or sum(int(row["Value"]) for row in cursor) == 1
 
 
 @on("mariadb-dbapi")

@@ -23,6 +23,7 @@ engines = {
     for url in (cfg.db, cfg.direct)
 }
 ORDER, BILL = (text(f"INSERT INTO {table} VALUES (:id, 100)") for table in ("orders", "bills"))
+BILLS = text("INSERT INTO bills SELECT unnest(CAST(:ids AS bigint[])), 100")
 ids, count, arrivals = itertools.count(1), 0, asyncio.Queue()
 logging.disable(logging.WARNING)
 
@@ -51,10 +52,18 @@ async def start_service(url, concurrency=4, queues=(), relay=True):
     async def handler(db, job):
         await handle(s, db, job)
 
+    async def batch_handler(db, jobs):
+        global count
+        await db.execute(BILLS, {"ids": [job["id"] for job in jobs]})
+        count += len(jobs)
+
     service = oncemq.sql.aio.Service("bench", cfg.broker, engines[url], relay=relay)
     for queue in queues:
-        service.handle(queue, concurrency=concurrency)(handler)
-    s = types.SimpleNamespace(transact=service.transaction, send=send, send_many=cfg.system == "oncemq" and send_many)
+        if cfg.system == "oncemq-batch":
+            service.handle_batch(queue, size=100, concurrency=concurrency)(batch_handler)
+        else:
+            service.handle(queue, concurrency=concurrency)(handler)
+    s = types.SimpleNamespace(transact=service.transaction, send=send, send_many=send_many)
     async with service:
         yield s
 
