@@ -53,15 +53,15 @@ func givesBackDuringASlowCommit(c *matrixCell) {
 	want(c, "calls of the first instance", len(first.events("began", 2)), 2)
 }
 
-func keepsOrderAlone(c *matrixCell) { c.playFailingCommits(1) }
+func keepsOrderAlone(c *matrixCell) { c.playFailingCommits(probeConfig{Concurrency: 1}) }
 
 func keepsOrderOfAnExclusiveQueue(c *matrixCell) {
 	c.b.setPolicy(c.queue, map[string]any{"exclusive": true})
-	c.playFailingCommits(4)
+	c.playFailingCommits(probeConfig{Concurrency: 4})
 }
 
 // playFailingCommits fails every third commit, and checks that the others are in the order of the queue.
-func (c *matrixCell) playFailingCommits(concurrency int) {
+func (c *matrixCell) playFailingCommits(config probeConfig) {
 	const messages = 20
 	must(c.db.Exec("ALTER TABLE done ADD place SERIAL; CREATE SEQUENCE commits"))
 	c.atCommit("IF nextval('commits') % 3 = 0 THEN RAISE EXCEPTION 'this commit fails'; END IF")
@@ -70,7 +70,7 @@ func (c *matrixCell) playFailingCommits(concurrency int) {
 		sent = append(sent, fmt.Sprint(n))
 		c.send(script{Steps: steps(fmt.Sprintf("sql INSERT INTO done VALUES (%d)", n))})
 	}
-	c.startProbe(probeConfig{Concurrency: concurrency})
+	c.startProbe(config)
 	c.awaitInOrder(sent)
 }
 
@@ -117,14 +117,16 @@ func endsAWaitForAGroup(c *matrixCell) {
 	want(c, "rows", c.db.count("done"), 1)
 }
 
+func stopsInABacklog(c *matrixCell) { c.stopInABacklog(probeConfig{}) }
+
 // After a stop, the broker must have exactly the messages whose work is not committed.
-func stopsInABacklog(c *matrixCell) {
+func (c *matrixCell) stopInABacklog(config probeConfig) {
 	const messages = 300
 	c.failOnce()
 	for range messages {
 		c.send(script{Steps: steps(addsRow)})
 	}
-	p := c.newProbe(probeConfig{})
+	p := c.newProbe(config)
 	p.do("start")
 	p.events("ended", 20)
 	p.do("stop")

@@ -20,7 +20,7 @@ func init() {
 		for name := range strings.FieldsSeq(names) {
 			w := matrixWay{
 				language: "python", name: name, database: database,
-				isURL: strings.Contains(name, "url-"), isFast: name == "url-psycopg",
+				isURL: strings.Contains(name, "url-"), isFast: name == "url-psycopg", hasBatches: true,
 			}
 			if strings.HasPrefix(name, "djangopool") {
 				w.lacks = map[string]string{"limit-pool-wait": "Django waits for its pool's own timeout."}

@@ -99,7 +99,7 @@ async def await_signal():
     raise RuntimeError("the handler heeds its signal")
 
 
-async def play(db, steps):
+async def play(db, steps, cause=None):
     for step in steps:
         verb, _, rest = step.partition(" ")
         address, _, word = rest.partition(" ")
@@ -111,7 +111,12 @@ async def play(db, steps):
                     await run_sql(db, rest)
             case "send" | "fan":
                 for group in [word] if verb == "send" else (f"g{n}" for n in range(int(word))):
-                    await done(service.send(db, address, {}, group_id=group))
+                    await done(service.send(db, address, {}, group_id=group, cause=cause))
+            case "send-batch" | "send-bare":
+                whole = oncemq.sql.BATCH if verb == "send-batch" else None
+                await done(service.send(db, address, {}, group_id=word, cause=whole))
+            case "later":
+                raise oncemq.RetryAfter(3600)
             case "say":
                 say(event=rest)
             case "hang":
@@ -124,17 +129,27 @@ async def play(db, steps):
                 raise {"fail": RuntimeError, "reject": oncemq.Reject}[verb]("the script says so")
 
 
-async def handle(db, script):
-    attempt = service.attempt
+async def handle(db, script, cause=None):
+    attempt = service.attempt if cause is None else service.attempts[cause]
     say(event="began", attempt=attempt.number, message=str(attempt.message.id))
     try:
-        await play(db, script.get("later" if attempt.number > 1 else "steps", script["steps"]))
+        await play(db, script.get("later" if attempt.number > 1 else "steps", script["steps"]), cause)
     finally:
         say(event="ended")
 
 
+async def handle_batch(db, scripts):
+    say(event="batch", size=len(scripts))
+    for index, script in enumerate(scripts):
+        await handle(db, script, index)
+
+
 options = {"concurrency": config["concurrency"] or None, "isolation": config["isolation"] or None}
-service.handle(config["queue"], **options)(handle if awaited else lambda db, script: block(handle, db, script))
+register, handler = service.handle, handle
+if config["batch"]:
+    register, handler = service.handle_batch, handle_batch
+    options |= {"size": config["batch"], "max_bytes": config["batchBytes"] or 4 << 20, "wait": config["batchWait"]}
+register(config["queue"], **options)(handler if awaited else lambda db, value: block(handler, db, value))
 
 
 async def obey(do, steps, isolation=None):

@@ -46,6 +46,11 @@ import (
 //	hang                waits for release, and ignores the signal
 //	signal              waits for the signal, prints the event "signalled", and fails
 //	fail, reject        end the handler in that way
+//	later               ends it with RetryAfter, for an hour
+//
+// With a batch size, the handler takes batches. It prints the event "batch" with its size, does the above for each
+// value, and returns at the first error. The steps send and fan name their message as the cause. Two others are like
+// send: send-batch names the whole batch, and send-bare nothing.
 
 // probeConfig has times in seconds. Zero values select the service's defaults.
 type probeConfig struct {
@@ -61,6 +66,9 @@ type probeConfig struct {
 	NoRelay        bool    `json:"noRelay"`
 	NoCreateTables bool    `json:"noCreateTables"`
 	CleanAfter     float64 `json:"cleanAfter"`
+	Batch          int     `json:"batch"`
+	BatchBytes     int     `json:"batchBytes"`
+	BatchWait      float64 `json:"batchWait"`
 }
 
 type probeCommand struct {
@@ -78,6 +86,7 @@ type probeLine struct {
 	Event   string      `json:"event,omitempty"`
 	Attempt int         `json:"attempt,omitempty"`
 	Message string      `json:"message,omitempty"`
+	Size    int         `json:"size,omitempty"`
 }
 
 type probeResult struct {
@@ -99,6 +108,7 @@ type matrixWay struct {
 	language, name string
 	database       string // postgres, mariadb, mysql9 or sqlite
 	isURL, isFast  bool
+	hasBatches     bool
 	// command returns the probe with an argument. It may skip the test.
 	command func(t *testing.T, argument string) *exec.Cmd
 	// lacks has the reason for each row that does not apply to this way alone.

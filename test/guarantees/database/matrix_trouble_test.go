@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -33,9 +34,9 @@ func needsNoOtherPool(w matrixWay) string {
 	return lackIf(w.database != "postgres" || !w.isURL, "Neither the pool nor the database decides which message is next.")
 }
 
-// order is a script in a group, or in none.
+// order is a script in a group, or in none. Without an id, it gets a new one.
 type order struct {
-	group string
+	id, group string
 	script
 }
 
@@ -45,7 +46,7 @@ func (c *matrixCell) sendAll(orders ...order) {
 	check(session.InTx(c.Context(), func(tx *oncemq.Tx) error {
 		for _, o := range orders {
 			m := must(oncemq.NewJSON(o.script))
-			m.ID, m.GroupID = newName(), o.group
+			m.ID, m.GroupID = cmp.Or(o.id, newName()), o.group
 			check(tx.SendTo(c.Context(), c.queue, m))
 		}
 		return nil
@@ -54,7 +55,7 @@ func (c *matrixCell) sendAll(orders ...order) {
 }
 
 func orderOf(customer int, all ...string) order {
-	return order{fmt.Sprint("customer-", customer), script{Steps: all}}
+	return order{group: fmt.Sprint("customer-", customer), script: script{Steps: all}}
 }
 
 // startInstances starts services whose time limit is longer than any row.

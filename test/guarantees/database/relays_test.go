@@ -17,7 +17,7 @@ import (
 	"github.com/oncemq/oncemq/test/harness/cluster"
 )
 
-// manyRows is more than a relay's batch.
+// manyRows is more than a relay's smallest batch.
 const manyRows = 300
 
 // relayScenarios are played one after the other with a running relay. Each leaves the table empty.
@@ -27,6 +27,7 @@ var relayScenarios = []struct {
 }{
 	{"blocked addresses hold up only themselves", passesBlockedAddresses},
 	{"a refused message holds up only its group", passesRefusedMessage},
+	{"a refused message in a backlog stays, with its group", passesRefusedMessageInABacklog},
 	{"a message that fits passes one that does not", findsMessageThatFits},
 	{"an unreadable row holds up nothing", passesUnreadableRow},
 	{"a message for a caller who has left is dropped", dropsLateReply},
@@ -193,6 +194,31 @@ func passesRefusedMessage(s outboxSite, p outboxProgram) {
 	s.awaitRows(1 + manyRows)
 	s.dropPolicy("tiny")
 	s.wantInOrder("tiny", 1+manyRows)
+}
+
+// The backlog commits at once, so the relay meets the refusal in the middle of its largest turns.
+func passesRefusedMessageInABacklog(s outboxSite, _ outboxProgram) {
+	const rows, refused, every = 3000, 1500, 100 // each hundredth row is in the refused message's group
+	s.b.setPolicy("refusing.large", map[string]any{"max-bytes": 50_000})
+	var backlog []*oncemq.Message
+	for n := range rows {
+		m := &oncemq.Message{To: "backlog", GroupID: "g", Subject: strconv.Itoa(n - n/every - 1)}
+		if n%every == 0 {
+			m.To, m.Subject = "refusing.large", strconv.Itoa(n/every)
+		}
+		if n == refused {
+			m.Data = make([]byte, 60_000)
+		}
+		backlog = append(backlog, m)
+	}
+	add(s.b.ctx, s.goProgram(0).Outbox, backlog...)
+	const held = (rows - refused) / every
+	s.awaitRows(held)
+	want(s, "messages before the refused one", s.b.depth("refusing.large"), refused/every)
+	want(s, "the other messages", s.b.depth("backlog"), rows-rows/every)
+	s.wantInOrder("backlog", rows-rows/every)
+	s.dropPolicy("refusing.large")
+	s.wantInOrder("refusing.large", rows/every)
 }
 
 // The last message is too large to be tried at once, and a whole batch of blocked rows comes before it.
