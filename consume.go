@@ -9,12 +9,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/oncemq/oncemq/internal/client/received"
 )
 
 // Consume reads from top to bottom, and each file calls only those below it:
 //
 //	consume.go          the API, and the pool that a call's workers share
 //	consume_worker.go   a worker's loop: it receives a message, handles it, and finishes it
+//	consume_batch.go    the same loop for a batch, which it runs in parts
 //	consume_watch.go    the time limits of a running handler
 //	consume_job.go      a message with its transaction, and their outcome
 //	consume_retry.go    the pauses after errors that count no failure
@@ -81,6 +84,8 @@ type ConsumeOptions struct {
 	forService bool
 	// handlers is the number that the receivers declare, at least Workers. With several, messages pass one that waits.
 	handlers int
+	// batch is zero unless the workers of a service take batches.
+	batch received.Batching
 }
 
 // The defaults of ConsumeOptions.
@@ -105,6 +110,9 @@ func (o *ConsumeOptions) complete() error {
 	}
 	o.Workers, o.Prefetch = cmp.Or(o.Workers, 1), cmp.Or(o.Prefetch, 1)
 	o.handlers = max(o.handlers, o.Workers)
+	if o.batch.Size > 0 {
+		o.handlers = max(o.handlers, 2) // so that groups take turns
+	}
 	o.ShutdownGrace = cmp.Or(o.ShutdownGrace, defaultShutdownGrace)
 	o.MaxBackoff = cmp.Or(o.MaxBackoff, defaultMaxBackoff)
 	return nil

@@ -6,10 +6,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/client/received"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// job is one message that a handler is processing.
+// job is one message that a handler is processing, or a part of a batch.
 //
 // Its delivery joins the transaction only at the commit. Until then the handler can choose another outcome, a
 // handler that sends nothing starts no transaction time-out, and after a rollback the worker can still return
@@ -18,6 +19,9 @@ type job struct {
 	tx   *Tx
 	d    *Delivery
 	opts *ConsumeOptions
+	// part begins with d. isLast is set if no other part of its batch waits.
+	part   []*Delivery
+	isLast bool
 	// stopErr returns an error once the worker is to take no more messages.
 	stopErr func() error
 
@@ -34,12 +38,12 @@ type job struct {
 	committed         bool // set once the handler has returned and the transaction is committed or prepared
 }
 
-func newJob(stop context.Context, tx *Tx, d *Delivery, opts *ConsumeOptions) *job {
-	j := &job{tx: tx, d: d, opts: opts, stopErr: stop.Err}
+func newJob(stop context.Context, tx *Tx, part []*Delivery, opts *ConsumeOptions) *job {
+	j := &job{tx: tx, d: part[0], part: part, opts: opts, stopErr: stop.Err}
 	if opts.forService {
 		j.overrun = make(chan error, 1)
 	}
-	tx.job, d.job = j, j
+	tx.job, j.d.job = j, j
 	return j
 }
 
@@ -114,7 +118,7 @@ func (j *job) returns() (back bool) {
 // in its queue can pass a message whose commit fails.
 func (j *job) askNext() {
 	j.tx.s.d.do(func() {
-		if j.opts.Workers > 1 && j.mayOverlap() {
+		if j.opts.handlers > 1 && j.isLast && j.mayOverlap() {
 			j.askedAt = time.Now()
 			j.d.r.inner.AskAhead()
 		}
@@ -145,6 +149,9 @@ func (j *job) enlist() {
 		return
 	}
 	j.enlisted = true
+	for _, other := range j.part[1:] {
+		_ = tx.Settle(other.inner, &amqp.Accepted{}) // the inbox skips one that is lost, when it comes again
+	}
 }
 
 // commitTimeout is how long one call of Commit may wait. It is longer than the broker reserves deliveries, so
@@ -221,10 +228,23 @@ func (j *job) giveBack(ctx context.Context, err error) {
 	var state amqp.DeliveryState
 	j.tx.s.d.do(func() {
 		if !j.enlisted {
+			j.returnOthers(err)
 			state = j.outcome(err)
 		}
 	})
 	if state != nil {
 		_ = settle(ctx, j.tx.s.d, j.d.inner, state)
+	}
+}
+
+// returnOthers returns all messages but the first after err. One that gets a reason comes again alone. Called with mu
+// held.
+func (j *job) returnOthers(err error) {
+	failure := amqp.Failure{Action: amqp.FailureRelease}
+	if scope, _ := received.ScopeOf(err); scope == received.EachMessage {
+		failure = failureOf(err, 0)
+	}
+	for _, other := range j.part[1:] {
+		other.inner.Settle(failure.Outcome())
 	}
 }

@@ -49,6 +49,8 @@ type watch struct {
 	report func(*Delivery, error)
 	onHang func()
 	cancel context.CancelCauseFunc
+	// returnWaiting releases the later parts of the job's batch.
+	returnWaiting func()
 
 	began    time.Time
 	limit    time.Duration // 0 if there is none
@@ -107,6 +109,7 @@ func (x *watch) run(ctx context.Context, handler Handler) error {
 		case <-shutdown:
 			shutdown, graceOver = nil, time.After(x.j.opts.ShutdownGrace)
 			x.c.d.do(x.j.d.r.inner.Shed)
+			x.returnWaiting()
 		case <-graceOver:
 			cancel(errShutdown)
 		case err := <-x.j.overrun:
@@ -117,6 +120,7 @@ func (x *watch) run(ctx context.Context, handler Handler) error {
 			x.checkDoomed()
 			x.reportLoss()
 			x.keepAlive(handling)
+			x.checkWaiting()
 			x.checkLimit()
 			x.checkHanging()
 		}
@@ -213,6 +217,13 @@ func (x *watch) keepAlive(handling context.Context) {
 	}
 }
 
+// checkWaiting lets other workers have the messages behind a slow part, before the queue's settle-timeout.
+func (x *watch) checkWaiting() {
+	if time.Since(x.began) >= slowPart || x.settleTimeout > 0 && time.Since(x.j.d.inner.Arrived) > x.settleTimeout/2 {
+		x.returnWaiting()
+	}
+}
+
 // checkLimit enforces the handler time-out. It takes the message from a handler that ignores its context, which would
 // otherwise hold it for ever.
 func (x *watch) checkLimit() {
@@ -231,9 +242,11 @@ func (x *watch) checkLimit() {
 // revoke returns the message of a handler that is still running, unless that has ended its transaction.
 func (x *watch) revoke(cause error) {
 	err := fmt.Errorf("%w; it is still running, and its message goes back to the queue", cause)
+	x.returnWaiting()
 	x.c.d.do(func() {
 		if x.revoked = !x.j.tx.inner.EndRequested(); x.revoked {
 			x.j.tx.inner.Abort(err)
+			x.j.returnOthers(err)
 			x.j.d.inner.Settle(x.j.d.outcomeOf(err))
 		}
 	})

@@ -8,13 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/oncemq/oncemq/internal/client"
 	"github.com/oncemq/oncemq/internal/client/outlive"
 	"github.com/oncemq/oncemq/internal/client/received"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
 
-// worker handles a pool's messages one at a time.
+// worker handles a pool's messages one at a time, or a batch at a time.
 type worker struct {
 	*pool
 	session  *Session
@@ -22,6 +23,9 @@ type worker struct {
 	watching atomic.Pointer[watch] // set while its handler runs
 	// committing has at most one commit, which runs beside the next handler; see commitAside.
 	committing sync.WaitGroup
+	// waiting has the parts of a batch that have yet to run. None is empty.
+	waiting     [][]*Delivery
+	isSearching bool // an error of this batch has been reported
 
 	receiverFailures int // failed receivers since the last message
 	hasAttached      bool
@@ -44,11 +48,15 @@ var errStillHandled = errors.New("oncemq: the handler of an earlier delivery of 
 // run works until ctx ends, and returns an error only if trying again cannot help.
 func (w *worker) run(ctx context.Context) error {
 	defer w.close(ctx)
+	next := w.next
+	if w.opts.batch.Size > 0 {
+		next = w.nextBatch
+	}
 	for {
 		err := w.attach(ctx)
 		attached := err == nil
 		for err == nil {
-			err = w.next(ctx)
+			err = next(ctx)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -90,6 +98,7 @@ func (w *worker) attach(ctx context.Context) (err error) {
 	isNamed := opts.Subscription != nil && opts.Subscription.Name != ""
 	opts.refusesTopic = !isNamed && (!w.opts.NotDurable || w.opts.Workers > 1)
 	opts.handlers = w.opts.handlers
+	opts.batch = client.Batch{Size: w.opts.batch.Size, Bytes: w.opts.batch.Bytes}
 	if w.receiver, err = w.session.NewReceiver(ctx, w.address, &opts); err != nil {
 		return err
 	}
@@ -125,6 +134,11 @@ func (w *worker) next(ctx context.Context) error {
 		return err
 	}
 	w.receiverFailures = 0
+	return w.dispatch(ctx, d)
+}
+
+// dispatch handles d, unless it has to go back.
+func (w *worker) dispatch(ctx context.Context, d *Delivery) error {
 	if earlier := w.earlierHandler(d); earlier != nil {
 		w.leaveTo(ctx, earlier, d)
 		return nil
@@ -138,17 +152,21 @@ func (w *worker) next(ctx context.Context) error {
 		w.delay(ctx, d, wait, reason)
 		return nil
 	}
-	return w.process(ctx, d, isStalled)
+	return w.process(ctx, []*Delivery{d}, isStalled)
 }
 
 // earlierHandler returns the watch of a running handler that has an earlier delivery of d's message, or nil.
+// One that has several messages does not count, because most of them are innocent.
 func (w *worker) earlierHandler(d *Delivery) *watch {
 	if d.Attempt() == 1 {
 		return nil
 	}
 	for _, other := range w.workers {
 		x := other.watching.Load()
-		if x != nil && x.j.d.inner.MessageKey() == d.inner.MessageKey() && x.j.d.Attempt() < d.Attempt() {
+		if x == nil || len(x.j.part) > 1 {
+			continue
+		}
+		if x.j.d.inner.MessageKey() == d.inner.MessageKey() && x.j.d.Attempt() < d.Attempt() {
 			return x
 		}
 	}
@@ -163,6 +181,7 @@ func (w *worker) leaveTo(ctx context.Context, earlier *watch, d *Delivery) {
 		return
 	}
 	w.returnPrefetched() // so that they do not overtake this one
+	w.returnWaiting(d)
 	w.c.d.do(func() { d.inner.Settle(d.outcomeOf(errStillHandled)) })
 	w.report(d, errStillHandled)
 }
@@ -181,6 +200,7 @@ func (w *worker) bypass(ctx context.Context, d *Delivery) {
 // delay returns a message that has come too early. It waits in the broker if it may, where operators see the reason.
 // Otherwise the worker holds it, but lets go before the queue's settle-timeout, which would count a failure.
 func (w *worker) delay(ctx context.Context, d *Delivery, wait time.Duration, reason string) {
+	w.returnWaiting(d)
 	if d.inner.MayWait() {
 		w.retries.forget(d)
 		failure := amqp.Failure{Action: amqp.FailureRelease, Text: reason, Delay: wait}
@@ -199,18 +219,22 @@ func (w *worker) delay(ctx context.Context, d *Delivery, wait time.Duration, rea
 	w.c.d.do(func() { d.inner.Settle(&amqp.Released{}) })
 }
 
-// process handles d in a transaction, and finishes that. The request of a stalled caller is rejected instead.
-func (w *worker) process(ctx context.Context, d *Delivery, isStalled bool) error {
+// process handles messages in a transaction, and finishes that. The request of a stalled caller is rejected instead.
+func (w *worker) process(ctx context.Context, part []*Delivery, isStalled bool) error {
 	tx, err := w.session.Begin(ctx)
 	if err != nil {
 		return err
 	}
-	j := newJob(ctx, tx, d, &w.opts)
+	j, d := newJob(ctx, tx, part, &w.opts), part[0]
+	j.isLast = len(w.waiting) == 0
 	began := time.Now()
 	if isStalled {
 		err = Reject(fmt.Errorf("oncemq: the caller reads no replies: %s stays full", d.replyTo))
 	} else {
 		err = w.handle(ctx, j)
+	}
+	if err != nil && w.split(ctx, j, err) {
+		return nil
 	}
 	quick := time.Since(began) < slowHandler
 	if err = w.finish(ctx, j, err); err == nil {
@@ -223,7 +247,9 @@ func (w *worker) process(ctx context.Context, d *Delivery, isStalled bool) error
 		return err
 	}
 	w.report(d, err)
-	if w.retries.isOutage() && namedDelay(err) == 0 {
+	if scope, _ := received.ScopeOf(err); scope == received.NoMessage && len(part) > 1 {
+		pause(ctx, backoff(int(w.retries.inRow.Load()), time.Second)) // the released messages would come again at once
+	} else if w.retries.isOutage() && namedDelay(err) == 0 {
 		pause(ctx, min(outagePause, w.opts.MaxBackoff))
 	}
 	if j.hasClosedReceiver {
@@ -235,6 +261,7 @@ func (w *worker) process(ctx context.Context, d *Delivery, isStalled bool) error
 // handle runs the job's handler under a watch, and returns its error.
 func (w *worker) handle(ctx context.Context, j *job) error {
 	x := newWatch(w.c, j, w.report, w.noteHanging)
+	x.returnWaiting = func() { w.returnWaiting(nil) }
 	w.watching.Store(x)
 	err := x.run(ctx, w.handler)
 	w.watching.Store(nil)
@@ -254,7 +281,7 @@ func (w *worker) finish(ctx context.Context, j *job, result error) error {
 	graceCtx, cancel := outlive.Context(ctx, finishTimeout)
 	defer cancel()
 	began := time.Now()
-	wantsMore := ctx.Err() == nil && !w.retries.isOutage() // or the next message could wait through a pause
+	wantsMore := j.isLast && ctx.Err() == nil && !w.retries.isOutage() // or the next message could wait through a pause
 	err := j.commit(graceCtx, result, wantsMore)
 	if j.mayLeaveCaller() {
 		w.callers.note(j.d.replyTo, j.replyError(err))
@@ -266,6 +293,10 @@ func (w *worker) finish(ctx context.Context, j *job, result error) error {
 	}
 	if err != nil {
 		w.returnPrefetched() // so that they do not overtake this one
+		if scope, _ := received.ScopeOf(err); scope == received.NoMessage || len(j.part) > 1 {
+			w.returnWaiting(nil)
+		}
+		w.returnWaiting(j.d)
 		j.giveBack(graceCtx, err)
 	}
 	if ctx.Err() != nil {
@@ -278,7 +309,7 @@ func (w *worker) finish(ctx context.Context, j *job, result error) error {
 // because the inbox skips a message that comes again.
 func (w *worker) commitAside(ctx context.Context, j *job) (hasStarted bool) {
 	w.c.d.do(func() {
-		if hasStarted = j.mayOverlap(); hasStarted {
+		if hasStarted = j.mayOverlap(); hasStarted && j.isLast {
 			w.receiver.inner.AskAhead()
 		}
 	})

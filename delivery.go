@@ -26,6 +26,7 @@ type Delivery struct {
 	count         uint32
 	firstAcquirer bool
 	lastError     string
+	hadTrouble    bool // an earlier attempt has failed, was interrupted, or has left a reason
 	job           *job // set in a handler of Consume
 
 	uses        *received.Uses // nil for a message without any ID
@@ -55,10 +56,10 @@ func (m *Modification) state() (*amqp.Modified, error) {
 	return &amqp.Modified{DeliveryFailed: m.Failed, UndeliverableHere: m.UndeliverableHere, MessageAnnotations: annotations}, nil
 }
 
-// newDelivery decodes x, and reports whether it has expired since it arrived.
-func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, err error) {
+// newDelivery decodes the payload of x or a copy of it, and reports whether it has expired since it arrived.
+func newDelivery(r *Receiver, x *client.Delivery, payload []byte) (d *Delivery, expired bool, err error) {
 	m := new(Message)
-	e, err := m.decode(x.Payload)
+	e, err := m.decode(payload)
 	if err != nil {
 		return nil, false, err
 	}
@@ -68,6 +69,8 @@ func newDelivery(r *Receiver, x *client.Delivery) (d *Delivery, expired bool, er
 		d.lastError = text
 		m.dropAnnotation(string(amqp.AnnotationLastError))
 	}
+	hasReason := d.lastError != "" || m.Annotations[string(amqp.AnnotationRetryReason)] != nil
+	d.hadTrouble = d.count > 0 || (hasReason && d.Redelivered())
 	m.dropAnnotation(string(amqp.AnnotationRetryReason))
 	d.identify()
 	return d, e.expiresIn.Set && time.Since(x.Arrived) >= e.expiresIn.V, nil

@@ -43,7 +43,11 @@ func init() {
 		return number
 	}
 	received.LogLevel = logLevel
-	received.ForService = func(options any) { options.(*ConsumeOptions).forService = true }
+	received.ForService = func(options any, batch received.Batching) {
+		o := options.(*ConsumeOptions)
+		o.forService, o.batch = true, batch
+	}
+	received.PartOf = func(delivery any) any { return delivery.(*Delivery).job.part }
 	received.AskNext = func(delivery any) { delivery.(*Delivery).job.askNext() }
 	received.TakeAway = func(delivery any, cause error) { delivery.(*Delivery).job.overrun <- cause }
 	received.WaitsInBroker = func(subject any, err error) bool {

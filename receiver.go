@@ -34,8 +34,9 @@ type ReceiverOptions struct {
 	// handles all this for request and reply.
 	Temporary bool
 
-	refusesTopic bool // see client.Source
-	handlers     int  // likewise
+	refusesTopic bool         // see client.Source
+	handlers     int          // likewise
+	batch        client.Batch // likewise
 }
 
 // check returns an error if an option is out of range or contradicts another.
@@ -87,7 +88,7 @@ func (s *Session) NewReceiver(ctx context.Context, address string, opts *Receive
 	r := &Receiver{s: s, notify: make(chan struct{}, 1)}
 	from := client.Source{Address: address, Selector: o.Selector, Name: o.Name, Prefetch: o.Prefetch, Browse: o.Browse, Temporary: o.Temporary}
 	from.RefusesTopic = o.refusesTopic
-	from.Handlers = o.handlers
+	from.Handlers, from.Batch = o.handlers, o.batch
 	if x := o.Subscription; x != nil {
 		r.durable = x.Durable
 		r.subscription = x.Name
@@ -148,20 +149,29 @@ func (r *Receiver) take(ctx context.Context) (*Delivery, error) {
 		if x == nil {
 			return nil, publicError(err)
 		}
-		del, expired, err := newDelivery(r, x)
-		switch {
-		case err != nil:
-			d.logger().Warn("skipped a message that cannot be decoded", "queue", r.Address(), "err", err)
-			d.do(func() {
-				x.Settle(&amqp.Rejected{Error: &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}})
-			})
-		case expired:
-			d.do(func() { x.Settle(&amqp.Released{}) }) // the broker then expires it according to its policy
-		default:
-			r.s.lastBlameless.Store(nil)
+		if del := r.open(x, x.Payload); del != nil {
 			return del, nil
 		}
 	}
+}
+
+// open is newDelivery, but settles x and returns nil if it is unreadable or has expired.
+func (r *Receiver) open(x *client.Delivery, payload []byte) *Delivery {
+	d := r.s.d
+	del, expired, err := newDelivery(r, x, payload)
+	switch {
+	case err != nil:
+		d.logger().Warn("skipped a message that cannot be decoded", "queue", r.Address(), "err", err)
+		d.do(func() {
+			x.Settle(&amqp.Rejected{Error: &amqp.Error{Condition: amqp.ErrCondDecodeError, Description: err.Error()}})
+		})
+	case expired:
+		d.do(func() { x.Settle(&amqp.Released{}) }) // the broker then expires it according to its policy
+	default:
+		r.s.lastBlameless.Store(nil)
+		return del
+	}
+	return nil
 }
 
 // ReceiveNoWait returns the next available message, or ErrNoMessage. It never returns ErrNoMessage if a message stored

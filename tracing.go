@@ -29,7 +29,7 @@ func (d *driver) startSend(ctx context.Context, address string, m *Message) (*Me
 // traceHandler makes each call of the pool's handler a span, if the client has a tracer.
 func (p *pool) traceHandler() {
 	tracer := p.c.d.cfg.Tracing
-	if tracer == nil {
+	if tracer == nil || p.opts.batch.Size > 0 { // a service starts the spans of a batch
 		return
 	}
 	source := p.address

@@ -250,4 +250,11 @@ func (c errorCode) missingOrForbidden() bool {
 	return c.state == "42P01" || c.state == "42501" || slices.Contains([]int64{1044, 1109, 1142, 1146}, c.number)
 }
 
+// lacksResources reports whether the server is out of disk, memory or connections, or is shutting down.
+func (c errorCode) lacksResources() bool {
+	return slices.ContainsFunc([]string{"08", "53", "57P"}, func(class string) bool {
+		return strings.HasPrefix(c.state, class)
+	})
+}
+
 func (c errorCode) readOnly() bool { return c.state == "25006" || c.number == 1290 || c.number == 1836 }

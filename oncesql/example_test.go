@@ -138,6 +138,28 @@ func ExampleService_DDL() {
 	// Output: 7 melons
 }
 
+// A batch handler gets several messages in one transaction. Each send names its cause.
+func ExampleHandleBatch() {
+	options := &oncesql.ServiceOptions{InboxTable: "oncemq.inbox", OutboxTable: "oncemq.outbox"}
+	service := must(oncesql.NewService("market", urls, db, options))
+	batches := &oncesql.BatchOptions{HandlerOptions: oncesql.HandlerOptions{Concurrency: 1}, Size: 2, Wait: time.Minute}
+	oncesql.HandleBatch(service, "baskets", batches, func(ctx context.Context, tx *sql.Tx, orders []order) error {
+		for i, o := range orders {
+			if err := service.Send(oncesql.CausedBy(ctx, i), tx, "tags", o.Fruit, nil); err != nil {
+				return err
+			}
+		}
+		return service.Send(oncesql.CausedByBatch(ctx), tx, "totals", len(orders), nil)
+	})
+	check(service.Start(ctx))
+	for _, fruit := range []string{"limes", "dates"} {
+		check(client.Send(ctx, "baskets", must(oncemq.NewJSON(order{fruit}))))
+	}
+	fmt.Println(receive("totals"))
+	check(service.Stop(ctx))
+	// Output: 2
+}
+
 // A unit test of a handler needs no broker.
 func ExampleService_Deliver() {
 	options := &oncesql.ServiceOptions{InboxTable: "oncemq.inbox", OutboxTable: "oncemq.outbox"}

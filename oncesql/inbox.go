@@ -95,7 +95,7 @@ func (b *Inbox) handle(ctx context.Context, db backend.Pool, d *oncemq.Delivery,
 	if err := checkID(d.Message); err != nil {
 		return errors.Join(err, d.Reject(ctx, err.Error()))
 	}
-	err := b.once(ctx, db, d, ofProgram(fn), func() {})
+	err := b.once(ctx, db, []*oncemq.Delivery{d}, ofProgram(fn), func() {})
 	if ctx.Err() != nil && !errors.Is(err, oncemq.ErrRejected) {
 		err = oncemq.RetryLater(err)
 	}
@@ -107,15 +107,19 @@ func (b *Inbox) handle(ctx context.Context, db backend.Pool, d *oncemq.Delivery,
 	return errors.Join(err, d.Fail(settling, err))
 }
 
-// once commits fn's work together with the entry of d, unless that is already stored.
-func (b *Inbox) once(ctx context.Context, db backend.Pool, d *oncemq.Delivery, fn txFunc, onBegin func()) error {
+// once commits fn's work together with the entries of the deliveries, unless all of those are already stored. Its error
+// may have a received.Scope.
+func (b *Inbox) once(ctx context.Context, db backend.Pool, all []*oncemq.Delivery, fn txFunc, onBegin func()) error {
 	t, err := b.table(ctx, db)
 	if err != nil {
-		return err
+		return received.WithScope(received.NoMessage, err)
 	}
-	e, uses := b.entryOf(t, d)
-	a := attempt{entry: e, inbox: b, db: db, uses: uses, inHandler: received.InHandler(d), onBegin: onBegin}
-	return a.run(ctx, fn)
+	if len(all) > 1 {
+		if err = b.newAttempt(t, db, all, onBegin).run(ctx, (*attempt).claimTogether, fn); !errors.Is(err, errNotAllNew) {
+			return err
+		}
+	}
+	return b.newAttempt(t, db, all, onBegin).run(ctx, (*attempt).claimEach, fn)
 }
 
 func (b *Inbox) entryOf(t *table, d *oncemq.Delivery) (e *entry, uses *received.Uses) {
@@ -123,7 +127,7 @@ func (b *Inbox) entryOf(t *table, d *oncemq.Delivery) (e *entry, uses *received.
 	uses = received.Of(d)
 	e.place = uses.Place()
 	e.body = bodyHash(received.SectionsOf(d))
-	e.notes = e.place.Notes
+	e.uses, e.notes = uses, e.place.Notes
 	return e, uses
 }
 

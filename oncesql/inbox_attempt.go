@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,67 +15,125 @@ import (
 	"github.com/oncemq/oncemq/oncesql/internal/backend"
 )
 
-// attempt is one call of an inbox's function. It adds the message's rows with a marker, calls the function, and
+// attempt is one call of an inbox's function. It adds the messages' rows with a marker, calls the function, and
 // replaces the marker. If that is still there, the rows and all of the work are committed together.
 type attempt struct {
-	*entry
+	*entry             // the first of entries, and after the claim the first that is fresh
+	entries   []*entry // one for each message
 	inbox     *Inbox
 	db        backend.Pool
-	uses      *received.Uses
 	tx        *transaction
-	inHandler bool   // of Consume
+	inHandler bool   // of Consume, for a single message
 	onBegin   func() // called when tx has begun
 }
 
-// run claims the entry, and does the work unless the message was handled before.
-func (a *attempt) run(ctx context.Context, fn txFunc) (err error) {
-	call := a.uses.CountInboxCall(nil) // tells apart the calls of Handle for one delivery, as for two databases
-	a.job = a.uses.NewWork(a.consumer, a.id, call)
+func (b *Inbox) newAttempt(t *table, db backend.Pool, all []*oncemq.Delivery, onBegin func()) *attempt {
+	a := &attempt{inbox: b, db: db, inHandler: len(all) == 1 && received.InHandler(all[0]), onBegin: onBegin}
+	// The number tells apart the calls of Handle for one delivery, as for two databases. A service's are all the same.
+	var caller any
+	if b.options != nil {
+		caller = b
+	}
+	for _, d := range all {
+		e, uses := b.entryOf(t, d)
+		e.call = uses.CountInboxCall(caller)
+		e.job = uses.NewWork(e.consumer, e.id, e.call)
+		a.entries = append(a.entries, e)
+	}
+	a.entry = a.entries[0]
+	return a
+}
+
+// run claims the entries, and does the work for the messages that were not handled before.
+func (a *attempt) run(ctx context.Context, claim func(*attempt, context.Context) error, fn txFunc) (err error) {
+	if len(a.entries) > 1 {
+		if err := checkIndependent(a.entries); err != nil {
+			return err
+		}
+	}
 	options := *cmp.Or(a.inbox.options, &txOptions{acceptCrashLoss: a.inbox.AcceptCrashLoss})
 	if a.tx, err = begin(ctx, a.db, a.dialect, options); err != nil {
-		return err
+		return received.WithScope(received.NoMessage, err)
 	}
 	defer a.tx.rollback(ctx)
 	a.onBegin()
-	a.limits = options.limits
 	if a.rights, err = a.inbox.rightsOn(ctx, a.table, a.tx); err != nil {
-		return a.failClaim(err)
+		return a.failClaim(0, err)
 	}
 	if a.rights == allRights {
 		a.handledAt = newMarker()
 	}
-	switch fresh, err := a.claim(ctx, a.tx, nil); {
-	case errors.Is(err, errObsolete):
+	for _, e := range a.entries {
+		e.limits, e.rights, e.handledAt = options.limits, a.rights, a.handledAt
+	}
+	switch err := claim(a, ctx); {
+	case errors.Is(err, errObsolete) && len(a.entries) == 1:
 		return oncemq.RetryLater(a.afterwards(ctx, a.skipObsolete))
 	case err != nil:
-		return a.failClaim(err)
-	case !fresh:
-		return a.skipRepeat(ctx)
+		return err
 	}
+	fresh := slices.DeleteFunc(slices.Clone(a.entries), func(e *entry) bool { return !e.isFresh })
+	if verdict := a.checkRepeats(ctx); verdict != nil || len(fresh) == 0 {
+		return a.skipRepeats(ctx, verdict)
+	}
+	a.entry, fresh[0].others = fresh[0], fresh[1:]
+	return a.workOnFresh(ctx, fn)
+}
+
+// claimEach claims the entries one by one.
+func (a *attempt) claimEach(ctx context.Context) (err error) {
+	for _, i := range claimOrder(a.entries) {
+		e := a.entries[i]
+		if e.isFresh, err = e.claim(ctx, a.tx, nil); err != nil {
+			return a.failClaim(i, err)
+		}
+	}
+	return nil
+}
+
+// workOnFresh does the work after the claim. If a part of that may be committed, it blocks all of the messages.
+func (a *attempt) workOnFresh(ctx context.Context, fn txFunc) (err error) {
 	if err := a.noteScope(ctx, a.tx); err != nil {
 		return oncemq.RetryLater(err)
 	}
-	a.uses.NoteWorking(a.note(), a.job)
-	defer a.uses.NoteWorking("", nil)
-	a.tx.ids = newWorkIDs(a.entry, a.place, call)
+	a.tx.ids = make([]*workIDs, len(a.entries))
+	for i, e := range a.entries {
+		if e.isFresh {
+			e.uses.NoteWorking(e.note(), e.job)
+			defer e.uses.NoteWorking("", nil)
+			a.tx.ids[i] = newWorkIDs(e, e.place, e.call)
+		}
+	}
 	if a.hasMarker() {
 		err = a.work(ctx, fn)
 	} else {
 		err = a.workUnmarked(ctx, fn)
 	}
-	if errors.Is(err, errInDoubt) {
-		if !a.hasMarker() {
-			a.handledAt = newMarker()
-		}
-		return a.inPart(a.handledAt, errors.Join(err, a.afterwards(ctx, a.block)))
+	if !errors.Is(err, errInDoubt) {
+		return err
 	}
-	return err
+	if !a.hasMarker() {
+		a.handledAt = newMarker()
+	}
+	return received.WithScope(received.EachMessage, a.inPart(a.handledAt, errors.Join(err, a.afterwards(ctx, a.block))))
 }
 
-// skipRepeat returns the verdict on a message that was handled before, once no failover can undo that work.
-func (a *attempt) skipRepeat(ctx context.Context) error {
-	verdict := a.checkSends(ctx)
-	if a.dialect == sqlite || oncemq.IsRetryLater(verdict) {
+// checkRepeats returns the verdict on the first message that was handled before, and may not simply be skipped.
+func (a *attempt) checkRepeats(ctx context.Context) error {
+	for i, e := range a.entries {
+		if e.isFresh {
+			continue
+		}
+		if err := a.checkSends(ctx, e); err != nil {
+			return received.AtIndex(i, err)
+		}
+	}
+	return nil
+}
+
+// skipRepeats returns the verdict on messages that were handled before, once no failover can undo that work.
+func (a *attempt) skipRepeats(ctx context.Context, verdict error) error {
+	if a.dialect == sqlite || oncemq.IsRetryLater(verdict) || (verdict != nil && len(a.entries) > 1) {
 		return verdict
 	}
 	err := a.tx.commitAfter(ctx, a.confirmRepeat)
@@ -96,17 +155,20 @@ func (a *attempt) skipObsolete(ctx context.Context, q querier) error {
 	return a.recordObsolete(ctx, q)
 }
 
-// failClaim gives up a connection that cannot use the table. A new one is free of earlier settings, and may reach the
-// new primary after a failover.
-func (a *attempt) failClaim(err error) error {
-	if errors.Is(err, oncemq.ErrRejected) {
-		return err
+// failClaim explains an error in the claim of the entry with that index. It gives up a connection that cannot use the
+// table. A new one is free of earlier settings, and may reach the new primary after a failover.
+func (a *attempt) failClaim(index int, err error) error {
+	if errors.Is(err, oncemq.ErrRejected) || errors.Is(err, errObsolete) {
+		return received.AtIndex(index, err)
 	}
-	code, _ := codeOf(err)
+	code, answered := codeOf(err)
 	a.tx.spoiled = code.missingOrForbidden() || code.readOnly()
 	if code.missingOrForbidden() {
 		err = fmt.Errorf("%w; if a SET or USE hides the table, use SET LOCAL or put its schema in Inbox.Table, "+
 			"and make any pooler reconnect", err)
+	}
+	if !answered || a.tx.spoiled || code.lacksResources() { // and not a conflict, or an ID that it cannot hold
+		err = received.WithScope(received.NoMessage, err)
 	}
 	return oncemq.RetryLater(err)
 }
@@ -123,10 +185,12 @@ func (a *attempt) work(ctx context.Context, fn txFunc) error {
 		}
 		return a.tx.fail(ctx, cause)
 	}
-	if err := a.checkNotOvertaken(); err != nil {
-		return err
+	for _, e := range a.withOthers() {
+		if err := e.checkNotOvertaken(); err != nil {
+			return err
+		}
 	}
-	committed := a.hasLineage() && a.tx.hasCommitted(ctx)
+	committed := slices.ContainsFunc(a.entries, (*entry).hasLineage) && a.tx.hasCommitted(ctx)
 	if p := pipelineOf(a.tx); p != nil && isPrepared && ctx.Err() == nil {
 		p.Hold(func() []statement { return a.finishing(a.lastRows(committed)) })
 		return a.tx.commit(ctx)
@@ -176,10 +240,15 @@ func (a *attempt) workUnmarked(ctx context.Context, fn txFunc) error {
 }
 
 // lastRows returns the rows that depend on what the function has done. committed is set if it has committed by itself.
-func (a *attempt) lastRows(committed bool) []sideRow {
-	rows, now := a.closingRows(), time.Now().UnixMilli()
-	if committed && a.hasLineage() {
-		rows = append(rows, sideRow{earlyRow + a.job.Root(), now})
+func (a *attempt) lastRows(committed bool) (rows []sideRow) {
+	now := time.Now().UnixMilli()
+	for _, e := range a.withOthers() {
+		rows = append(rows, e.closingRows()...)
+		if committed && e.hasLineage() {
+			if early := (sideRow{earlyRow + e.job.Root(), now}); !slices.Contains(rows, early) {
+				rows = append(rows, early)
+			}
+		}
 	}
 	addresses := a.uses.WorkSentTo()
 	if len(addresses) > 0 {
@@ -193,43 +262,43 @@ func (a *attempt) lastRows(committed bool) []sideRow {
 
 // sentRow returns the id of the row that is committed with work that has sent in the broker's transaction. If this very
 // message comes again, that transaction was rolled back.
-func (a *attempt) sentRow() string {
-	message := fmt.Sprintf("%s %s %d", a.id, a.place.First, a.place.Position)
-	if a.place.Replay != "" { // a replayed copy does not show that its original was rolled back
-		message += " " + a.place.Replay
+func (e *entry) sentRow() string {
+	message := fmt.Sprintf("%s %s %d", e.id, e.place.First, e.place.Position)
+	if e.place.Replay != "" { // a replayed copy does not show that its original was rolled back
+		message += " " + e.place.Replay
 	}
 	return "sent." + received.Hash(message, 32)
 }
 
 // checkSends returns an error for a handled message whose sends are lost. A handler may still make up for them, so
 // there Consume decides at the commit.
-func (a *attempt) checkSends(ctx context.Context) error {
-	if lost, err := a.probe(ctx, a.tx, a.sentRow()); !lost || len(a.uses.WorkSentTo()) > 0 {
+func (a *attempt) checkSends(ctx context.Context, e *entry) error {
+	if lost, err := e.probe(ctx, a.tx, e.sentRow()); !lost || len(e.uses.WorkSentTo()) > 0 {
 		return oncemq.RetryLater(err)
 	}
-	addresses, err := a.lostAddresses(ctx)
+	addresses, err := e.lostAddresses(ctx, a.tx)
 	if err != nil {
 		return oncemq.RetryLater(err)
 	}
 	err = oncemq.Reject(fmt.Errorf("oncesql: the work for the ID %q is committed, but its sends were rolled back "+
-		"with the broker's transaction: send them by hand, and make the function use an outbox", a.id))
+		"with the broker's transaction: send them by hand, and make the function use an outbox", e.id))
 	if !a.inHandler || len(addresses) == 0 {
 		return err
 	}
-	a.uses.OweSends(addresses, err)
+	e.uses.OweSends(addresses, err)
 	return nil
 }
 
 // lostAddresses returns the hashes of the addresses that the committed work has sent to, or none if they are unknown.
-func (a *attempt) lostAddresses(ctx context.Context) (addresses []string, err error) {
-	if !a.rights.read {
+func (e *entry) lostAddresses(ctx context.Context, q querier) (addresses []string, err error) {
+	if !e.rights.read {
 		return nil, nil
 	}
-	rows, err := a.rowsBelow(ctx, a.tx, a.sentRow())
+	rows, err := e.rowsBelow(ctx, q, e.sentRow())
 	for _, row := range rows {
-		addresses = append(addresses, strings.TrimPrefix(row.id, a.sentRow()+"."))
+		addresses = append(addresses, strings.TrimPrefix(row.id, e.sentRow()+"."))
 	}
-	return addresses, a.wrap(err)
+	return addresses, e.wrap(err)
 }
 
 // afterwards gives up the transaction of the work, and commits a step in a new one, even if ctx has ended.

@@ -31,6 +31,12 @@ type entry struct {
 	handledAt    int64          // of the rows that it adds: a marker, or the time
 	limits       []string       // as in txOptions; PostgreSQL gets them with the claim
 
+	// These are for an attempt. The first fresh entry finishes the others, which have the same marker.
+	uses    *received.Uses
+	call    int // from CountInboxCall
+	isFresh bool
+	others  []*entry
+
 	addedID bool     // the ID row is this message's
 	scope   scope    // on PostgreSQL, as it was before the work
 	owed    []string // see openWork
@@ -66,15 +72,21 @@ func (e *entry) claim(ctx context.Context, q querier, more []sideRow) (fresh boo
 	if err != nil || !fresh {
 		return false, err
 	}
-	// These run a statement only for a replayed message, or if added is not as usual.
+	err = e.checkClaim(ctx, q, added)
+	return err == nil, err
+}
+
+// checkClaim follows the insert of a message's rows. It runs a statement only for a replayed message, or if added is
+// not as usual.
+func (e *entry) checkClaim(ctx context.Context, q querier, added rowSet) error {
 	for _, check := range []func(context.Context, querier, rowSet) error{
 		e.followLineage, e.checkOrder, e.renewPlace, e.openWork,
 	} {
 		if err := check(ctx, q, added); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return true, nil
+	return nil
 }
 
 // placeRows returns the rows that say where the message came from.

@@ -58,13 +58,8 @@ func (e *entry) unmarkAtOnce(ctx context.Context, q querier) error {
 	const template = "INSERT INTO {table} (consumer, id, handled_at) VALUES %s " +
 		"ON DUPLICATE KEY UPDATE handled_at = IF(handled_at = %d, %d, handled_at)"
 	rows := e.markedRows()
-	tuples, count := e.tuples(rows), len(rows)
-	if e.addedID {
-		tuples = e.idTuple() + ", " + tuples
-		count++
-	}
-	n, err := q.Exec(ctx, fmt.Sprintf(e.sql(template), tuples, e.handledAt, time.Now().UnixMilli()))
-	if err == nil && n < 2*int64(count) { // only an updated row counts twice
+	n, err := q.Exec(ctx, fmt.Sprintf(e.sql(template), e.tuples(rows), e.handledAt, time.Now().UnixMilli()))
+	if err == nil && n < 2*int64(len(rows)) { // only an updated row counts twice
 		return errNoMarker
 	}
 	return classifyOwn(ctx, e.wrap(err))

@@ -3,7 +3,6 @@ package oncesql
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +23,10 @@ const (
 		"side AS (" + insertLists + ", own {if new} RETURNING id) " +
 		"SELECT EXISTS (SELECT 1 FROM own), COALESCE(string_agg(id, ' '), ''), " +
 		scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + ", " + setLimits + " FROM side"
+	// claimManySQL takes arrays as text, because not every driver takes slices.
+	claimManySQL = "WITH added AS (" + insertInto + "SELECT * FROM " +
+		"unnest(?::text::text[], ?::text::text[], string_to_array(?, ' ')::bigint[]) {if new} RETURNING 1) " +
+		"SELECT count(*), " + scopeColumns + ", " + hasOtherKey + ", " + waitForDisk + ", " + setLimits + " FROM added"
 	setLimits = "(SELECT count(set_config(split_part(s, '=', 1), split_part(s, '=', 2), true)) " +
 		"FROM unnest(string_to_array(?, ' ')) AS s)"
 )
@@ -39,6 +42,32 @@ func (e *entry) addIDAtOnce(ctx context.Context, q querier, rows []sideRow) (isN
 	scan := queryRow(ctx, q, e.sql(claimSQL), append(args, strings.Join(e.limits, " "))...)
 	err = scan(&isNew, &ids, &e.scope.role, &e.scope.searchPath, &e.otherKey, new(any), new(any))
 	return isNew, setOf(strings.Fields(ids)), classifyOwn(ctx, e.wrap(err))
+}
+
+// addManyAtOnce is addMany, and also notes what addIDAtOnce does.
+func (e *entry) addManyAtOnce(ctx context.Context, q querier, rows []inboxRow) (added int64, err error) {
+	consumers, ids, times := columnsOf(rows)
+	scan := queryRow(ctx, q, e.sql(claimManySQL),
+		arrayOf(consumers), arrayOf(ids), joined(times, " "), strings.Join(e.limits, " "))
+	err = scan(&added, &e.scope.role, &e.scope.searchPath, &e.otherKey, new(any), new(any))
+	return added, classifyOwn(ctx, e.wrap(err))
+}
+
+func columnsOf(rows []inboxRow) (consumers, ids []string, times []int64) {
+	for _, row := range rows {
+		consumers, ids, times = append(consumers, row.consumer), append(ids, row.id), append(times, row.handledAt)
+	}
+	return consumers, ids, times
+}
+
+var arrayEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// arrayOf returns the text form of an array with at least one element. It changes texts.
+func arrayOf(texts []string) string {
+	for i, text := range texts {
+		texts[i] = arrayEscaper.Replace(text)
+	}
+	return `{"` + strings.Join(texts, `","`) + `"}`
 }
 
 func (e *entry) addRowsAtOnce(ctx context.Context, q querier, rows []sideRow) (rowSet, error) {
@@ -98,10 +127,7 @@ func (e *entry) prepareFinish(ctx context.Context, q querier) (bool, error) {
 
 // finishing returns the statements of finish for a pipeline.
 func (e *entry) finishing(rows []sideRow) []statement {
-	consumers, ids, times := []string{key(e.consumer)}, []string{key(e.id)}, []int64{e.handledAt}
-	for _, row := range slices.Concat(e.markedRows(), rows) {
-		consumers, ids, times = append(consumers, placesOf(e.consumer)), append(ids, row.id), append(times, row.handledAt)
-	}
+	consumers, ids, times := columnsOf(append(e.markedRows(), e.amongPlaces(rows)...))
 	args := []any{consumers, ids, times, time.Now().UnixMilli(), e.handledAt, e.placeID()}
 	return []statement{
 		{Text: fmt.Sprintf(enterScope, "$1", "$2"), Args: []any{e.scope.role, e.scope.searchPath}},
@@ -111,44 +137,38 @@ func (e *entry) finishing(rows []sideRow) []statement {
 
 // upsertMarked returns SQL that adds rows, inserts the marked rows again, and sets the time in those that conflict.
 func (e *entry) upsertMarked(rows []sideRow, now int64) string {
-	const template = `WITH written AS (%s, %s ON CONFLICT (consumer, id)
+	const template = `WITH written AS (%s ON CONFLICT (consumer, id)
 		DO UPDATE SET handled_at = %d WHERE t.handled_at = %d RETURNING id, handled_at)`
-	return fmt.Sprintf(template, e.insertValues(slices.Concat(e.markedRows(), rows)), e.idTuple(), now, e.handledAt)
+	return fmt.Sprintf(template, e.insertValues(append(e.markedRows(), e.amongPlaces(rows)...)), now, e.handledAt)
 }
 
 // updateMarked is upsertMarked for a table whose key may have further columns, which ON CONFLICT would have to name.
 func (e *entry) updateMarked(rows []sideRow, now int64) string {
 	const template = `WITH written AS (UPDATE {table} SET handled_at = %d
-		WHERE (consumer, id, handled_at) IN (%s, %s) RETURNING id, handled_at)`
-	update := fmt.Sprintf(e.sql(template), now, e.idTuple(), e.tuples(e.markedRows()))
+		WHERE (consumer, id, handled_at) IN (%s) RETURNING id, handled_at)`
+	update := fmt.Sprintf(e.sql(template), now, e.tuples(e.markedRows()))
 	if len(rows) == 0 {
 		return update
 	}
-	return e.insertValues(rows) + " ON CONFLICT DO NOTHING; " + update
+	return e.insertValues(e.amongPlaces(rows)) + " ON CONFLICT DO NOTHING; " + update
 }
 
 // addInScope adds at least one row after the work, for a user who may only insert.
 func (e *entry) addInScope(ctx context.Context, q querier, rows []sideRow) error {
-	_, err := e.scope.find(ctx, q, e.insertValues(rows)+" ON CONFLICT DO NOTHING; "+leaveScope)
+	_, err := e.scope.find(ctx, q, e.insertValues(e.amongPlaces(rows))+" ON CONFLICT DO NOTHING; "+leaveScope)
 	return classifyOwn(ctx, e.wrap(err))
 }
 
-func (e *entry) insertValues(rows []sideRow) string {
+func (e *entry) insertValues(rows []inboxRow) string {
 	return e.sql(insertInto) + "VALUES " + e.tuples(rows)
 }
 
-func (e *entry) idTuple() string { return e.tuple(key(e.consumer), key(e.id), e.handledAt) }
-
-func (e *entry) tuples(rows []sideRow) string {
+func (d dialect) tuples(rows []inboxRow) string {
 	var tuples []string
 	for _, row := range rows {
-		tuples = append(tuples, e.tuple(placesOf(e.consumer), row.id, row.handledAt))
+		tuples = append(tuples, fmt.Sprintf("(%s, %s, %d)", d.literal(row.consumer), d.literal(row.id), row.handledAt))
 	}
 	return strings.Join(tuples, ", ")
-}
-
-func (d dialect) tuple(consumer, id string, handledAt int64) string {
-	return fmt.Sprintf("(%s, %s, %d)", d.literal(consumer), d.literal(id), handledAt)
 }
 
 // scope is the settings by which PostgreSQL finds a table and allows its use. An inbox's function may change them.

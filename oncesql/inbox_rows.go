@@ -29,6 +29,12 @@ type sideRow struct {
 	handledAt int64
 }
 
+// inboxRow is any row of an inbox.
+type inboxRow struct {
+	consumer string
+	sideRow
+}
+
 // rowSet has the ids of the side rows that an insert has added. The others were there before.
 type rowSet map[string]bool
 
@@ -111,7 +117,7 @@ func (e *entry) finish(ctx context.Context, q querier, rows []sideRow) error {
 	if e.dialect == postgres {
 		return e.finishAtOnce(ctx, q, rows)
 	}
-	unmark := e.unmarkEach
+	unmark := e.unmarkByIndex
 	if e.dialect == mysql {
 		unmark = e.unmarkAtOnce
 	}
@@ -122,28 +128,37 @@ func (e *entry) finish(ctx context.Context, q querier, rows []sideRow) error {
 	return err
 }
 
-func (e *entry) unmarkEach(ctx context.Context, q querier) error {
-	const unmark = updateRow + " AND handled_at = ?"
-	now := time.Now().UnixMilli()
-	if _, err := e.exec(ctx, q, unmark, now, key(e.consumer), key(e.id), e.handledAt); err != nil {
-		return err
+// unmarkByIndex finds the rows by the index that Clean uses.
+func (e *entry) unmarkByIndex(ctx context.Context, q querier) error {
+	const unmark = "UPDATE {table} SET handled_at = ? WHERE consumer IN (?, ?) AND handled_at = ?"
+	n, err := e.exec(ctx, q, unmark, time.Now().UnixMilli(), key(e.consumer), placesOf(e.consumer), e.handledAt)
+	if err == nil && n == 0 {
+		return errNoMarker
 	}
-	for _, row := range e.markedRows() {
-		switch n, err := e.exec(ctx, q, unmark, now, placesOf(e.consumer), row.id, e.handledAt); {
-		case err != nil:
-			return err
-		case n == 0:
-			return errNoMarker
-		}
-	}
-	return nil
+	return err
 }
 
-// markedRows returns the side rows that have the marker. The ID row has it too, unless another message has added that.
-func (e *entry) markedRows() []sideRow {
-	rows := []sideRow{{e.placeID(), e.handledAt}}
-	if lock := e.ownLock(); lock.handledAt >= unfinished {
-		rows = append(rows, lock)
+func (e *entry) withOthers() []*entry { return append([]*entry{e}, e.others...) }
+
+// markedRows returns the rows that have the marker. An ID row lacks it if another message has added that.
+func (e *entry) markedRows() (rows []inboxRow) {
+	own, places := key(e.consumer), placesOf(e.consumer)
+	for _, x := range e.withOthers() {
+		if x.addedID {
+			rows = append(rows, inboxRow{own, sideRow{key(x.id), e.handledAt}})
+		}
+		rows = append(rows, inboxRow{places, sideRow{x.placeID(), e.handledAt}})
+		if x.place.Replay != "" {
+			rows = append(rows, inboxRow{places, x.ownLock()})
+		}
+	}
+	return rows
+}
+
+// amongPlaces gives side rows their consumer.
+func (e *entry) amongPlaces(sides []sideRow) (rows []inboxRow) {
+	for _, side := range sides {
+		rows = append(rows, inboxRow{placesOf(e.consumer), side})
 	}
 	return rows
 }
@@ -175,9 +190,13 @@ func (e *entry) commitRule() commitRule {
 
 // block leaves a marker, so that no inbox tries the message again, even if it comes back from a retry queue.
 func (e *entry) block(ctx context.Context, q querier) error {
-	_, err := e.exec(ctx, q, insertRow, key(e.consumer), key(e.id), e.handledAt)
-	if err == nil {
-		_, err = e.addRows(ctx, q, sideRow{e.placeID(), e.handledAt})
+	for _, x := range e.withOthers() {
+		if _, err := e.exec(ctx, q, insertRow, key(e.consumer), key(x.id), e.handledAt); err != nil {
+			return err
+		}
+		if _, err := e.addRows(ctx, q, sideRow{x.placeID(), e.handledAt}); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }

@@ -44,18 +44,21 @@ func recordedWorkOf(m *oncemq.Message) *received.Work {
 // identify gives m its lineage, its cause, and a duplicate ID if it has none. work is the result of recordedWorkOf.
 func identify(ctx context.Context, tx querier, m *oncemq.Message, work *received.Work) (err error) {
 	hasID := m.DuplicateID != ""
-	lender := lenderOf(tx)
-	inInbox := lender != nil && lender.ids != nil
+	ids, err := lenderOf(tx).idsFor(ctx)
+	if err != nil {
+		return err
+	}
+	inInbox := ids != nil
 	var record *recordedWork
 	if inInbox {
-		work = lender.ids.job
+		work = ids.job
 	} else {
 		record, _ = memoOf(tx.Owner()).Load().(*recordedWork)
 	}
 	switch {
 	case hasID:
 	case inInbox:
-		m.DuplicateID, err = lender.ids.derive(*m)
+		m.DuplicateID, err = ids.derive(*m)
 	default:
 		m.DuplicateID, work, err = idAfterRecord(ctx, tx, record, m, work)
 	}
@@ -66,7 +69,7 @@ func identify(ctx context.Context, tx querier, m *oncemq.Message, work *received
 		annotate(m, received.InventedAnnotation, m.DuplicateID)
 	}
 	if inInbox {
-		annotate(m, received.CauseAnnotation, lender.ids.job.Cause)
+		annotate(m, received.CauseAnnotation, ids.job.Cause)
 	} else if record != nil {
 		annotate(m, received.CauseAnnotation, record.entry.job.Cause)
 	}

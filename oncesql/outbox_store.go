@@ -33,8 +33,7 @@ func (o *Outbox) store(ctx context.Context, tx querier, rows []newRow) error {
 	if own != nil && own.isOver {
 		return ErrTxEnded
 	}
-	mayHold := own != nil && pipelineOf(tx) != nil
-	if !mayHold && !lender.checksAtEnd() {
+	if (own == nil || pipelineOf(tx) == nil) && !lender.checksAtEnd() {
 		if err := t.checkOpen(ctx, tx); err != nil {
 			return err
 		}
@@ -43,11 +42,22 @@ func (o *Outbox) store(ctx context.Context, tx querier, rows []newRow) error {
 	if err != nil {
 		return err
 	}
-	var groups []int64
 	for _, x := range rows {
 		if err := t.replaceRivals(ctx, tx, x.part); err != nil {
 			return err
 		}
+	}
+	if own != nil && own.isBatch && t.dialect == postgres {
+		own.deferred.outbox, own.deferred.table = o, t
+		return own.deferred.add(ctx, tx, rows)
+	}
+	return o.insert(ctx, t, tx, own, rows, maxBytes)
+}
+
+// insert is store after its checks. own may be nil.
+func (o *Outbox) insert(ctx context.Context, t *table, tx querier, own *sends, rows []newRow, maxBytes int) (err error) {
+	var groups []int64
+	for _, x := range rows {
 		if x.hasGroup {
 			groups = append(groups, x.order)
 		}
@@ -56,10 +66,13 @@ func (o *Outbox) store(ctx context.Context, tx querier, rows []newRow) error {
 		if err := o.locks.once(ctx, t, tx, o.SingleWriter); err != nil {
 			return err
 		}
+		if own != nil && own.isBatch && t.dialect == mysql {
+			groups = append(groups, firstSlot)
+		}
 	}
 	groups = t.lockOrder(groups)
-	if mayHold {
-		err = own.hold(ctx, t, lender, groups, rows)
+	if own != nil && pipelineOf(tx) != nil {
+		err = own.hold(ctx, t, lenderOf(tx), groups, rows)
 	} else if err = t.lockGroups(ctx, tx, groups); err == nil { // before the insert assigns seq
 		err = t.insertAll(ctx, tx, t.splitForInsert(rows, maxBytes), own == nil && !o.PollOnly)
 	}

@@ -30,7 +30,8 @@ type Result struct {
 
 // Deliver calls the handler of an address once, for a unit test. It needs neither the broker nor Start. value is as for
 // [Service.Send]. The handler's rows commit or roll back in the service's database as usual. What it sends is returned,
-// and never reaches a broker. The inbox records nothing, so each call is a new message.
+// and never reaches a broker. The inbox records nothing, so each call is a new message. A batch handler gets a batch
+// of one.
 //
 // Deliver fails if the address has no handler, if value has no JSON form, or if the tables cannot be prepared.
 func (s *Service[Tx]) Deliver(ctx context.Context, address string, value any) (Result, error) {
@@ -48,7 +49,7 @@ func (s *Service[Tx]) Deliver(ctx context.Context, address string, value any) (R
 		return Result{}, err
 	}
 	var sent []*oncemq.Message
-	err = h.run(ctx, Attempt{m, 1}, func(error) {}, func(ctx context.Context, call txFunc, onBegin func()) error {
+	err = h.run(ctx, []Attempt{{m, 1}}, func(error) {}, func(ctx context.Context, call txFunc, onBegin func()) error {
 		noting := func(ctx context.Context, tx *transaction) error {
 			onBegin()
 			tx.sends = &sends{service: core, isTest: true}

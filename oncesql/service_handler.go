@@ -44,8 +44,14 @@ type HandlerOptions struct {
 func Handle[Tx, V any](
 	s *Service[Tx], address string, opts *HandlerOptions, fn func(ctx context.Context, tx Tx, value V) error,
 ) {
-	core := s.core
-	h := &handler{service: core, address: core.withSubscription(address), opts: *cmp.Or(opts, new(HandlerOptions))}
+	one := func(ctx context.Context, tx Tx, values []V) error { return fn(ctx, tx, values[0]) }
+	s.core.life.add(newHandler(s.core, address, *cmp.Or(opts, new(HandlerOptions)), one))
+}
+
+func newHandler[Tx, V any](
+	core *service, address string, opts HandlerOptions, fn func(context.Context, Tx, []V) error,
+) *handler {
+	h := &handler{service: core, address: core.withSubscription(address), opts: opts}
 	if h.opts.Concurrency < 0 || h.opts.Timeout < 0 {
 		panic("oncesql: HandlerOptions.Concurrency and Timeout must not be negative (0 is the default)")
 	}
@@ -55,12 +61,25 @@ func Handle[Tx, V any](
 	h.opts.Timeout = cmp.Or(h.opts.Timeout, core.opts.Timeout)
 	h.opts.Isolation = cmp.Or(h.opts.Isolation, core.opts.Isolation)
 	h.opts.Inbox = cmp.Or(h.opts.Inbox, core.name)
-	h.bind = func(m *oncemq.Message) (func(context.Context, any) error, error) {
-		value, err := valueOf[V](m)
-		return func(ctx context.Context, tx any) error { return fn(ctx, tx.(Tx), value) }, err
+	h.bind = func(all []Attempt) (_ boundFunc, err error) {
+		values := make([]V, len(all))
+		for i, a := range all {
+			if values[i], err = valueOf[V](a.Message); err != nil {
+				return nil, received.AtIndex(i, err)
+			}
+		}
+		return func(ctx context.Context, tx any, members []member) error {
+			for i, m := range members {
+				values[i] = values[m.index]
+			}
+			return fn(ctx, tx.(Tx), values[:len(members)])
+		}, nil
 	}
-	core.life.add(h)
+	return h
 }
+
+// boundFunc calls the program's function with the values of those members.
+type boundFunc func(ctx context.Context, tx any, members []member) error
 
 // withSubscription completes a topic's address that names no subscription.
 func (s *service) withSubscription(address string) string {
@@ -82,13 +101,14 @@ func valueOf[V any](m *oncemq.Message) (value V, err error) {
 	return value, err
 }
 
-// handler is one call of Handle.
+// handler is one call of Handle or HandleBatch.
 type handler struct {
 	service *service
 	address string
 	opts    HandlerOptions
-	// bind reads a message, and returns the call of the program's function for it.
-	bind func(*oncemq.Message) (func(ctx context.Context, tx any) error, error)
+	batch   received.Batching // zero for Handle
+	// bind reads the messages' values.
+	bind func([]Attempt) (boundFunc, error)
 
 	// Start sets these.
 	inbox   *Inbox
@@ -114,17 +134,21 @@ func (h *handler) consume(ctx context.Context, c *oncemq.Client) error {
 		ShutdownGrace:  h.service.opts.StopGrace,
 		HandlerTimeout: connectionWait + h.lifetime() + timeoutGrace, // only if the limits of run have failed
 	}
-	received.ForService(opts)
+	received.ForService(opts, h.batch)
 	return oncemq.ConsumeWith(ctx, c, h.address, opts, h.handle)
 }
 
 func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {
-	if err := checkID(d.Message); err != nil {
-		return oncemq.Reject(err)
+	part := received.PartOf(d).([]*oncemq.Delivery)
+	all := make([]Attempt, len(part))
+	for i, x := range part {
+		if err := checkID(x.Message); err != nil {
+			return received.AtIndex(i, oncemq.Reject(err))
+		}
+		all[i] = Attempt{x.Message, x.Attempt()}
 	}
-	a := Attempt{d.Message, d.Attempt()}
 	takeAway := func(cause error) { received.TakeAway(d, cause) }
-	return h.run(ctx, a, takeAway, func(ctx context.Context, call txFunc, onBegin func()) error {
+	return h.run(ctx, all, takeAway, func(ctx context.Context, call txFunc, onBegin func()) error {
 		work := func(ctx context.Context, tx *transaction) error {
 			err := call(ctx, tx)
 			if err == nil {
@@ -132,7 +156,7 @@ func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) 
 			}
 			return err
 		}
-		return h.inbox.once(ctx, h.service.pool.Pool(), d, work, onBegin)
+		return h.inbox.once(ctx, h.service.pool.Pool(), part, work, onBegin)
 	})
 }
 
@@ -144,24 +168,51 @@ type Attempt struct {
 	Number uint32
 }
 
-// AttemptOf returns the attempt to which a handler's context belongs. Elsewhere it returns the zero value.
+// AttemptOf returns the attempt to which a handler's context belongs. In a batch handler, it needs a context from
+// [CausedBy]. Elsewhere it returns the zero value.
 func AttemptOf(ctx context.Context) Attempt {
-	if w, ok := ctx.Value(workKey{}).(*work); ok {
-		return w.attempt
+	w, _ := ctx.Value(workKey{}).(*work)
+	if w != nil && !w.isBatch && len(w.members) > 0 {
+		return w.members[0].attempt
+	}
+	if cause, ok := ctx.Value(causeKey{}).(*member); ok {
+		return cause.attempt
 	}
 	return Attempt{}
 }
 
 // work is a running function of the program, in a transaction of a service.
 type work struct {
-	attempt Attempt
+	members []member // none in Transaction
+	isBatch bool
 	isOver  atomic.Bool
+}
+
+// member is a message for which a handler is called.
+type member struct {
+	index   int // among the received messages, which include repeats
+	attempt Attempt
+	ids     *workIDs        // nil in Deliver
+	span    context.Context // only in a batch; it has no values but the tracer's
+}
+
+// membersOf leaves out the messages that the inbox has found to be repeats.
+func membersOf(all []Attempt, tx *transaction) (members []member) {
+	for i, a := range all {
+		if tx.ids == nil {
+			members = append(members, member{index: i, attempt: a})
+		} else if tx.ids[i] != nil {
+			members = append(members, member{index: i, attempt: a, ids: tx.ids[i]})
+		}
+	}
+	return members
 }
 
 type workKey struct{}
 
 func (w *work) run(ctx context.Context, tx *transaction, fn backend.Func, native any) error {
 	defer w.isOver.Store(true)
+	tx.sends.isBatch = w.isBatch
 	return tx.sends.finish(ctx, tx, fn(context.WithValue(ctx, workKey{}, w), native))
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/client/received"
 )
 
 // This file keeps a service's time limits, and decides whose fault it is when a handler exceeds its own.
@@ -67,13 +68,20 @@ func (t *preparedTables) optionsFor(level sql.IsolationLevel, limit time.Duratio
 // run makes an attempt within the limits. transact must begin a transaction, call onBegin and call, and commit.
 // takeAway gets the outcome of a function that goes on after its transaction has ended at the limit.
 func (h *handler) run(
-	ctx context.Context, a Attempt, takeAway func(error),
+	ctx context.Context, all []Attempt, takeAway func(error),
 	transact func(ctx context.Context, call txFunc, onBegin func()) error,
-) error {
-	fn, err := h.bind(a.Message)
+) (result error) {
+	fn, err := h.bind(all)
 	if err != nil {
 		return err
 	}
+	var spans []func(error)
+	result = errAborted
+	defer func() {
+		for _, end := range spans {
+			end(result)
+		}
+	}()
 	lasting, end := context.WithCancel(ctx) // that of the transaction
 	defer end()
 	limit := time.AfterFunc(connectionWait, end)
@@ -84,10 +92,14 @@ func (h *handler) run(
 			limited, cancel := context.WithTimeoutCause(ctx, h.opts.Timeout, slowError{h.opts.Timeout})
 			defer cancel()
 			isStalled := tx.Watch(limited, h.opts.Timeout/2)
-			defer h.enforceLimit(end, func() { takeAway(h.explainOverrun(isStalled(true), nil)) })()
-			err = (&work{attempt: a}).run(limited, tx, fn, native)
+			defer h.enforceLimit(end, func() { takeAway(h.explainOverrun(len(all), isStalled(true), nil)) })()
+			w := &work{members: membersOf(all, tx), isBatch: h.batch.Size > 0}
+			if w.isBatch {
+				spans = h.startSpans(w.members)
+			}
+			err = w.run(limited, tx, func(ctx context.Context, tx any) error { return fn(ctx, tx, w.members) }, native)
 			if hasWaited := isStalled(false); errors.Is(limited.Err(), context.DeadlineExceeded) {
-				overrun = h.explainOverrun(hasWaited, err)
+				overrun = h.explainOverrun(len(all), hasWaited, err)
 				return errors.Join(overrun, err)
 			}
 			return err
@@ -100,10 +112,13 @@ func (h *handler) run(
 	case overrun != nil:
 		return overrun
 	case !limit.Stop():
-		return oncemq.RetryLater(fmt.Errorf("oncesql: the database did not answer in time: %w", err))
+		err = fmt.Errorf("oncesql: the database did not answer in time: %w", err)
+		return oncemq.RetryLater(received.WithScope(received.NoMessage, err))
 	}
 	return err
 }
+
+var errAborted = errors.New("oncesql: the handler panicked")
 
 // enforceLimit first ends the transaction of a function that outlasts its limit, and then takes its message away.
 // Call stop when the function has returned, so that the limit never ends a commit.
@@ -122,9 +137,13 @@ func (h *handler) enforceLimit(endTx, takeAway func()) (stop func()) {
 }
 
 // explainOverrun returns the outcome of a handler that has outlasted its time limit. It keeps only the text of the
-// handler's err, whose marks may be those of an interrupted statement.
-func (h *handler) explainOverrun(isStalled bool, err error) error {
+// handler's err, whose marks may be those of an interrupted statement. count is the number of its messages.
+func (h *handler) explainOverrun(count int, isStalled bool, err error) error {
 	var overrun error = slowError{h.opts.Timeout}
+	if count > 1 {
+		overrun = fmt.Errorf("%w, so the %d messages of its batch come again alone", overrun, count)
+		return oncemq.RetryLater(received.WithScope(received.EachMessage, overrun))
+	}
 	if isStalled {
 		return oncemq.RetryLater(fmt.Errorf("%w, because a statement waited for the database", overrun))
 	}

@@ -16,6 +16,9 @@ type sends struct {
 	tested  []newRow // only then
 	isOver  bool     // the function has returned; guarded by takeTurn
 
+	isBatch  bool
+	deferred deferredRows // only then; guarded by takeTurn
+
 	// These are for a pipeline.
 	mu       sync.Mutex // guards held against a statement that the program runs during a send
 	held     *heldRows  // nil once they are sent
@@ -75,6 +78,9 @@ func (s *sends) hold(ctx context.Context, t *table, tx *transaction, groups []in
 func (s *sends) finish(ctx context.Context, tx *transaction, err error) error {
 	defer takeTurn(tx)()
 	s.isOver = true
+	if err == nil && len(s.deferred.rows) > 0 {
+		err = s.deferred.store(ctx, tx)
+	}
 	if err == nil && s.held != nil && len(s.held.groups) > 0 && ctx.Err() == nil {
 		return tx.Conn.(backend.Pipeline).Flush(ctx)
 	}

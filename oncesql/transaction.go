@@ -108,7 +108,7 @@ type transaction struct {
 
 	// Outboxes find these through lenderOf.
 	hasFailed *atomic.Bool // only in inCheckedTx, which sets it after a certain rollback
-	ids       *workIDs     // only in an inbox
+	ids       []*workIDs   // only in an inbox: for each message, or nil if that is a repeat
 	sends     *sends       // only in a service
 }
 

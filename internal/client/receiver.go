@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/message"
@@ -43,6 +42,7 @@ type Receiver struct {
 	lookupOnly    bool          // the link only locates a durable subscription, and gets no messages
 	refusesTopic  bool          // see Source
 	handlers      int           // see Source
+	batch         Batch         // see Source
 	browser       *browser      // nil unless the receiver browses
 	temporary     bool          // the broker creates a new queue at each attach
 	presettled    bool          // messages arrive already settled
@@ -101,7 +101,7 @@ func (s *Session) Receive(from Source) *Receiver {
 		session: s, name: from.Name, address: from.Address, selector: from.Selector, subscription: from.Subscription,
 		lookupOnly: from.LookupOnly, temporary: from.Temporary, presettled: from.Settled || from.Browse,
 		prefetch: min(from.Prefetch, maxHeld), options: from.LinkOptions, refusesTopic: from.RefusesTopic,
-		handlers: from.Handlers,
+		handlers: from.Handlers, batch: from.Batch,
 	}
 	if !s.plain {
 		r.window = maxHeld
@@ -144,10 +144,7 @@ func (r *Receiver) attach() {
 	a := *amqp.NewAttach(r.name, amqp.RoleReceiver)
 	a.SenderSettleMode = amqp.SenderSettleUnsettled
 	a.ReceiverSettleMode = amqp.ReceiverSettleSecond
-	a.Properties = r.options.Properties
-	if r.handlers > 0 {
-		a.Properties = append(slices.Clip(a.Properties), message.Pair{Key: amqp.PropHandlers, Value: uint32(r.handlers)})
-	}
+	a.Properties = r.properties()
 	a.OfferedCapabilities = r.options.Offered
 	if r.session.foreign() {
 		a.ReceiverSettleMode = amqp.ReceiverSettleFirst
@@ -221,7 +218,7 @@ func (r *Receiver) canResume() bool {
 // free.
 func (r *Receiver) wantedCredit() int {
 	prefetch := r.currentPrefetch()
-	if r.lookupOnly || (prefetch == 1 && !r.callerWaiting) {
+	if r.lookupOnly || ((prefetch == 1 || r.batch.Size > 0) && !r.callerWaiting) {
 		return 0
 	}
 	return max(0, min(prefetch-(len(r.buffer)-r.head), r.windowLeft()))
@@ -317,6 +314,9 @@ func (r *Receiver) onEvent(ev *engine.Event) {
 	case engine.Drained:
 		r.drained = ev.Properties
 		r.onDrained()
+		if r.batch.Size > 0 {
+			r.session.client.notifyAvailable(r)
+		}
 	default: // other events do not concern a receiver
 	}
 }

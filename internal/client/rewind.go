@@ -86,5 +86,5 @@ func (r *Receiver) currentPrefetch() int {
 	case r.rewind.probing:
 		return 1
 	}
-	return r.prefetch
+	return max(r.prefetch, r.batch.Size)
 }

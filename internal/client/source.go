@@ -1,6 +1,8 @@
 package client
 
 import (
+	"slices"
+
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/protocol/amqp"
 )
@@ -18,6 +20,8 @@ type Source struct {
 	RefusesTopic bool
 	// Handlers is the number of handlers of the worker that the receiver belongs to, or 0; see amqp.PropHandlers.
 	Handlers int
+	// Batch is zero unless the receiver takes batches.
+	Batch Batch
 	// LookupOnly attaches to an existing durable subscription without receiving from it, so that Unsubscribe
 	// can delete it.
 	LookupOnly bool
@@ -56,6 +60,18 @@ func (r *Receiver) source() *amqp.Source {
 		s.Address = message.Some(r.address)
 	}
 	return s
+}
+
+// properties returns those of the receiver's Attach.
+func (r *Receiver) properties() message.Map {
+	all := slices.Clip(r.options.Properties)
+	if r.handlers > 0 {
+		all = append(all, message.Pair{Key: amqp.PropHandlers, Value: uint32(r.handlers)})
+	}
+	if r.batch.Size > 0 {
+		all = append(all, message.Pair{Key: amqp.PropMaxBytes, Value: uint64(r.batch.Bytes)})
+	}
+	return all
 }
 
 // requestTemporary makes s ask for a queue that the broker creates and names, and deletes with the link or its

@@ -50,7 +50,9 @@ var (
 	// ClusterOf returns the number of the cluster of a *oncemq.Client, or 0 if its node is too old to tell.
 	ClusterOf func(client any) int64
 	// ForService marks a *oncemq.ConsumeOptions as a service's, whose handlers commit their work in an inbox.
-	ForService func(options any)
+	ForService func(options any, batch Batching)
+	// PartOf returns the []*oncemq.Delivery for which a handler is called, given the first of them.
+	PartOf func(delivery any) any
 	// AskNext says that a service is about to commit the work for a *oncemq.Delivery, so its worker can ask for another.
 	AskNext func(delivery any)
 	// TakeAway makes a service's worker return a *oncemq.Delivery whose handler is still running, as if that had failed

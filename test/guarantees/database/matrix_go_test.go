@@ -41,7 +41,7 @@ func init() {
 		{name: "sql", database: "mysql9"},
 		{name: "sql", database: "sqlite"},
 	} {
-		w.language, w.command = "go", command
+		w.language, w.command, w.hasBatches = "go", command, true
 		matrixWays = append(matrixWays, w)
 	}
 }
@@ -119,7 +119,7 @@ func levelOf(name string) sql.IsolationLevel {
 func (p *goProbe[Tx]) run(config probeConfig) {
 	p.released = make(chan struct{})
 	options := &oncesql.HandlerOptions{Concurrency: config.Concurrency, Isolation: levelOf(config.Isolation)}
-	oncesql.Handle(p.service, config.Queue, options, func(ctx context.Context, tx Tx, s script) error {
+	handle := func(ctx context.Context, tx Tx, s script) error {
 		attempt := oncesql.AttemptOf(ctx)
 		p.print(probeLine{Event: "began", Attempt: int(attempt.Number), Message: fmt.Sprint(attempt.Message.ID)})
 		defer p.print(probeLine{Event: "ended"})
@@ -127,7 +127,21 @@ func (p *goProbe[Tx]) run(config probeConfig) {
 			s.Steps = s.Later
 		}
 		return p.play(ctx, tx, s.Steps)
-	})
+	}
+	if config.Batch == 0 {
+		oncesql.Handle(p.service, config.Queue, options, handle)
+	} else {
+		batches := &oncesql.BatchOptions{
+			HandlerOptions: *options, Size: config.Batch, Bytes: config.BatchBytes, Wait: seconds(config.BatchWait),
+		}
+		oncesql.HandleBatch(p.service, config.Queue, batches, func(ctx context.Context, tx Tx, all []script) (err error) {
+			p.print(probeLine{Event: "batch", Size: len(all)})
+			for i := 0; i < len(all) && err == nil; i++ {
+				err = handle(oncesql.CausedBy(ctx, i), tx, all[i])
+			}
+			return err
+		})
+	}
 	for commands := json.NewDecoder(os.Stdin); commands.More(); {
 		var command probeCommand
 		check(commands.Decode(&command))
@@ -192,6 +206,12 @@ func (p *goProbe[Tx]) play(ctx context.Context, tx Tx, steps []string) (err erro
 			}
 		case "send":
 			err = send(word)
+		case "send-batch":
+			err = p.service.Send(oncesql.CausedByBatch(ctx), tx, address, struct{}{}, &oncemq.Message{GroupID: word})
+		case "send-bare":
+			err = p.service.Send(context.Background(), tx, address, struct{}{}, &oncemq.Message{GroupID: word})
+		case "later":
+			err = oncemq.RetryAfter(time.Hour)
 		case "fan":
 			for n := 0; n < must(strconv.Atoi(word)) && err == nil; n++ {
 				err = send(fmt.Sprint("g", n))

@@ -1,0 +1,255 @@
+package database
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/testing/testkit"
+	"github.com/oncemq/oncemq/oncesql"
+)
+
+// batchShop is a service whose batch handler for the queue "sales" books each sale, and then calls a test's function.
+type batchShop struct {
+	*goService
+	t  *testing.T
+	b  *broker
+	db database
+
+	mu    sync.Mutex
+	calls [][]int
+}
+
+type batchFunc = func(ctx context.Context, tx pgx.Tx, sales []int) error
+
+func newBatchShop(t *testing.T) *batchShop {
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "pgx")
+	b.setPolicy("%23", map[string]any{"max-failures": 1})
+	return &batchShop{goService: newGoService(t, b.URLs(), db.DSN, oncesql.ServiceOptions{}), t: t, b: b, db: db}
+}
+
+// start has one worker unless options say otherwise. then may be nil.
+func (s *batchShop) start(options oncesql.BatchOptions, then batchFunc) {
+	options.Concurrency = max(options.Concurrency, 1)
+	oncesql.HandleBatch(s.Service, "sales", &options, func(ctx context.Context, tx pgx.Tx, sales []int) error {
+		s.mu.Lock()
+		s.calls = append(s.calls, slices.Clone(sales))
+		s.mu.Unlock()
+		if _, err := tx.Exec(ctx, "INSERT INTO done SELECT unnest($1::int[])", sales); err != nil || then == nil {
+			return err
+		}
+		return then(ctx, tx, sales)
+	})
+	check(s.Start(s.b.ctx))
+}
+
+// sell sends a sale to each group, with the numbers 0, 1 and so on.
+func (s *batchShop) sell(groups ...string) {
+	for n, group := range groups {
+		s.b.send("sales", &oncemq.Message{ID: fmt.Sprint("sale-", n), Value: fmt.Sprint(n), GroupID: group})
+	}
+}
+
+func (s *batchShop) awaitEnd(rows, deadLetters int) {
+	s.t.Helper()
+	until("the queue is empty", func() bool { return s.b.depth("sales") == 0 })
+	want(s.t, "dead letters", s.b.depth("DLQ.sales"), deadLetters)
+	want(s.t, "rows", s.db.count("done"), rows)
+}
+
+func (s *batchShop) seen() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return fmt.Sprint(s.calls)
+}
+
+// filling waits for longer than any test, so that its batches end only by their limits.
+func filling(size int) oncesql.BatchOptions { return oncesql.BatchOptions{Size: size, Wait: time.Hour} }
+
+func TestABatchFindsItsBadMessageByHalves(t *testing.T) {
+	s := newBatchShop(t)
+	s.sell("", "", "", "", "", "")
+	s.start(filling(6), func(_ context.Context, _ pgx.Tx, sales []int) error {
+		defer clear(sales)
+		if slices.Contains(sales, 2) {
+			return oncemq.Reject(errWork)
+		}
+		return nil
+	})
+	s.awaitEnd(5, 1)
+	want(t, "calls", s.seen(), "[[0 1 2 3 4 5] [0 1 2] [0 1] [2] [3 4 5]]")
+}
+
+func TestOnlyTheGroupOfAPostponedMessageWaitsWithIt(t *testing.T) {
+	s := newBatchShop(t)
+	s.sell("a", "b", "a", "b", "a", "b")
+	s.start(oncesql.BatchOptions{}, func(_ context.Context, _ pgx.Tx, sales []int) error {
+		if slices.Contains(sales, 2) {
+			return oncemq.RetryAfter(time.Hour)
+		}
+		return nil
+	})
+	until("the others are done", func() bool { return s.db.count("done") >= 4 })
+	check(s.Stop(t.Context()))
+	want(t, "rows", s.db.count("done"), 4)
+	want(t, "rows of the waiting sales", s.db.count("done WHERE n IN (2, 4)"), 0)
+	want(t, "dead letters", s.b.depth("DLQ.sales"), 0)
+}
+
+func TestABatchLeavesOutRepeatsAndWhatItCannotRead(t *testing.T) {
+	s := newBatchShop(t)
+	const odd = `a "\`
+	for _, m := range [][2]string{{odd, "1"}, {"b", "2"}, {odd, "1"}, {"c", "{"}, {"b", "3"}, {"d", "4"}, {"b", "2"}} {
+		s.b.send("sales", &oncemq.Message{ID: m[0], Value: m[1]})
+	}
+	s.start(filling(7), nil)
+	s.awaitEnd(3, 2)
+	want(t, "calls", s.seen(), "[[1 2] [4]]")
+	want(t, "unfinished rows", s.db.count("oncemq.inbox WHERE handled_at >= 1::bigint << 62"), 0)
+}
+
+func TestABatchEndsAtItsBytes(t *testing.T) {
+	s := newBatchShop(t)
+	for n := range 4 {
+		s.b.send("sales", &oncemq.Message{ID: fmt.Sprint(n), Value: fmt.Sprint(n, strings.Repeat(" ", 6000))})
+	}
+	s.start(oncesql.BatchOptions{Bytes: 10_000, Wait: time.Hour}, nil)
+	s.awaitEnd(4, 0)
+	want(t, "calls", s.seen(), "[[0 1] [2 3]]")
+}
+
+func TestABatchThatIsNotFullRunsAfterItsWait(t *testing.T) {
+	s := newBatchShop(t)
+	s.sell("", "")
+	s.start(oncesql.BatchOptions{Wait: 50 * time.Millisecond}, nil)
+	s.awaitEnd(2, 0)
+	want(t, "calls", s.seen(), "[[0 1]]")
+}
+
+func TestTheMessagesOfASlowBatchComeAgainAloneWithoutAFailure(t *testing.T) {
+	s := newBatchShop(t)
+	s.sell("a", "a", "a")
+	options := filling(3)
+	options.Timeout, options.Wait = time.Second, 10*time.Millisecond
+	s.start(options, func(ctx context.Context, _ pgx.Tx, sales []int) error {
+		if len(sales) > 1 {
+			<-ctx.Done()
+		}
+		return ctx.Err()
+	})
+	s.awaitEnd(3, 0)
+	want(t, "calls", s.seen(), "[[0 1 2] [0] [1] [2]]")
+}
+
+func TestASendOfABatchNeedsItsCauseAndHeedsSavepoints(t *testing.T) {
+	s := newBatchShop(t)
+	s.sell("", "")
+	s.start(filling(2), func(ctx context.Context, tx pgx.Tx, _ []int) error {
+		send := func(ctx context.Context, body string) error { return s.Send(ctx, tx, "receipts", body, nil) }
+		for _, unnamed := range []context.Context{ctx, oncesql.CausedBy(ctx, 2)} {
+			if err := send(unnamed, "unnamed"); !strings.Contains(fmt.Sprint(err), "oncesql.CausedBy(ctx, i)") {
+				return fmt.Errorf("a send without a cause: %w", err)
+			}
+		}
+		second := oncesql.CausedBy(ctx, 1)
+		check(send(second, fmt.Sprint(oncesql.AttemptOf(second).Message.ID)))
+		for _, end := range []string{"ROLLBACK TO", "RELEASE", "ROLLBACK TO"} {
+			must(tx.Exec(ctx, "SAVEPOINT own"))
+			check(send(oncesql.CausedByBatch(ctx), end))
+			must(tx.Exec(ctx, end+" own"))
+		}
+		return nil
+	})
+	s.awaitEnd(2, 0)
+	until("the outbox is empty", func() bool { return s.db.count("oncemq.outbox") == 0 })
+	want(t, "receipts", fmt.Sprint(bodiesOf(s.b, "receipts")), `["sale-1" "RELEASE"]`)
+}
+
+func bodiesOf(b *broker, queue string) (bodies []any) {
+	count, r := b.depth(queue), b.receiver(queue)
+	for range count {
+		bodies = append(bodies, must(r.Receive(b.ctx)).Message.Value)
+	}
+	return bodies
+}
+
+func TestBatchesThatSendToTheSameGroupsDoNotDeadlock(t *testing.T) {
+	s := newBatchShop(t)
+	s.sell("", "")
+	var halfWay sync.WaitGroup
+	halfWay.Add(2)
+	var count atomic.Int64
+	options := filling(1)
+	options.Concurrency = 2
+	s.start(options, func(ctx context.Context, tx pgx.Tx, sales []int) error {
+		send := func(group int) error {
+			err := s.Send(oncesql.CausedBy(ctx, 0), tx, "receipts", group, &oncemq.Message{GroupID: fmt.Sprint(group)})
+			return errors.Join(err, errorOf(tx.Exec(ctx, "SELECT 1")))
+		}
+		err := send(sales[0])
+		if count.Add(1) <= 2 {
+			halfWay.Done()
+			halfWay.Wait()
+		}
+		return errors.Join(err, send(1-sales[0]))
+	})
+	s.awaitEnd(2, 0)
+	want(t, "calls", count.Load(), 2)
+	until("all receipts have arrived", func() bool { return s.b.depth("receipts") == 4 })
+}
+
+func TestBatchesWorkWithDatabaseSQL(t *testing.T) {
+	t.Parallel()
+	b, drivers := newBroker(t), []string{"pgx", "sqlite"}
+	if testkit.Long() {
+		drivers = append(drivers, "mysql")
+	}
+	for _, driver := range drivers {
+		t.Run(driver, func(t *testing.T) {
+			db, queue := newDatabase(t, driver), newName()
+			s := must(oncesql.NewService("shop", b.URLs(), db.DB, &oncesql.ServiceOptions{OnError: func(error) {}}))
+			t.Cleanup(func() { check(s.Stop(t.Context())) })
+			options := filling(3)
+			options.Concurrency = 1
+			var calls atomic.Int64
+			oncesql.HandleBatch(s, queue, &options, func(ctx context.Context, tx *sql.Tx, sales []int) (err error) {
+				calls.Add(1)
+				for i, n := range sales {
+					err = errors.Join(err, errorOf(tx.ExecContext(ctx, fmt.Sprintf("INSERT INTO done VALUES (%d)", n))),
+						s.Send(oncesql.CausedBy(ctx, i), tx, queue+".out", n, &oncemq.Message{GroupID: "g"}))
+				}
+				return err
+			})
+			for _, n := range []string{"1", "2", "3", "4", "2", "5", "3", "1", "5"} {
+				b.send(queue, &oncemq.Message{ID: n, Value: n})
+			}
+			check(s.Start(b.ctx))
+			until("all is done", func() bool { return b.depth(queue) == 0 && b.depth(queue+".out") >= 5 })
+			want(t, "rows", db.count("done"), 5)
+			want(t, "calls", calls.Load(), 2)
+			want(t, "sends", fmt.Sprint(bodiesOf(b, queue+".out")), "[1 2 3 4 5]")
+		})
+	}
+}
+
+func TestHandleBatchRefusesBadOptions(t *testing.T) {
+	t.Parallel()
+	s := newGoService(t, noBroker, "postgres://database.invalid/shop", oncesql.ServiceOptions{})
+	for _, options := range []oncesql.BatchOptions{{Size: -1}, {Size: 1001}, {Bytes: -1}, {Wait: -1}} {
+		func() {
+			defer func() { wantErrorText(t, fmt.Errorf("%v", recover()), "BatchOptions.") }()
+			oncesql.HandleBatch(s.Service, "sales", &options, func(context.Context, pgx.Tx, []int) error { return nil })
+		}()
+	}
+}
