@@ -46,7 +46,13 @@ type options struct {
 
 func isOurs() bool { return strings.HasPrefix(cfg.System, "oncemq") }
 
+// batchWorkers start the workers of the systems that handle batches, by name.
+var batchWorkers = map[string]func(options) *system{}
+
 func start(o options) *system {
+	if startWorkers := batchWorkers[cfg.System]; startWorkers != nil && len(o.queues) > 0 {
+		return startWorkers(o)
+	}
 	if isOurs() {
 		return startService(o)
 	}
