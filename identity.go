@@ -57,6 +57,7 @@ func init() {
 		d := client.(*Client).d
 		d.do(func() { d.machine.ReportBlocked(text) })
 	}
+	received.Encoded = func(sections []byte) any { return &Message{encoded: sections} }
 	received.IDOf = func(m any) string { return m.(*Message).idText() }
 	received.ContentOf = func(m any) ([]byte, error) { return m.(*Message).content() }
 }

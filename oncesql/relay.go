@@ -45,12 +45,14 @@ type relay struct {
 
 	passAt   time.Time // when a pass is due even if the poll finds nothing
 	isBehind bool      // new rows are known to be left
-	floor    floor     // for the new rows on PostgreSQL
-	checked  *table    // nil until it is checked
-	blocked  bool      // there may be blocked rows
-	retryAt  time.Time // when the round goes on, or the next begins
-	turn     string    // the address that was retried last in this round
-	flowing  []string  // the addresses that take their blocked rows again
+	// listed has the seqs that the last lease has read and not sent. Its commit has confirmed them.
+	listed  map[int64]bool
+	floor   floor     // for the new rows on PostgreSQL
+	checked *table    // nil until it is checked
+	blocked bool      // there may be blocked rows
+	retryAt time.Time // when the round goes on, or the next begins
+	turn    string    // the address that was retried last in this round
+	flowing []string  // the addresses that take their blocked rows again
 	// resume has the seq after which an address's rows are tried if its first ones are still refused.
 	resume map[string]int64
 }
@@ -288,8 +290,20 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 	if s.address != "" {
 		step = 1
 	}
+	mayOverlap := t.dialect == postgres && s.address == ""
+	if mayOverlap && r.isBehind {
+		s.limit = backlogRows
+	}
+	var listed map[int64]bool
+	var next []*row
+	listed, r.listed = r.listed, nil
+	defer func() {
+		if err == nil && len(next) > 0 {
+			r.listed = seqsOf(next)
+		}
+	}()
 	read := func(ctx context.Context, q querier) (err error) {
-		if t.dialect == postgres && s.address == "" {
+		if mayOverlap {
 			if err := r.floor.review(ctx, t, q); err != nil {
 				return t.wrap(err)
 			}
@@ -311,16 +325,17 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		}
 		return batch, inTx(ctx, r.DB, func(tx querier) error { return settle(ctx, tx) })
 	}
-	send := func(l *lease) error {
-		deliver := func(held context.Context) error {
-			return r.courier.deliver(held, batch, step, func() error { return l.confirm(ctx) })
+	send := func(l *lease) (err error) {
+		if mayOverlap && len(batch) >= batchRows {
+			batch, next, err = r.sendBacklog(ctx, t, l, s, batch)
+			return err
 		}
-		if err := l.keepDuring(ctx, deliver); err != nil {
+		if err := r.deliver(ctx, l, batch, step); err != nil {
 			return err
 		}
 		return l.do(ctx, settle)
 	}
-	confirmed := map[int64]bool{} // by seq
+	var confirmed map[int64]bool // by seq
 	err = r.withLease(ctx, t, read, func(l *lease) error {
 		if len(batch) == 0 {
 			return nil
@@ -329,14 +344,12 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 		if err != nil {
 			return t.wrap(err)
 		}
-		if known := r.countConfirmed(batch, mustConfirm); known > 0 {
+		if known := r.countConfirmed(batch, mustConfirm, listed); known > 0 {
 			r.isBehind = r.isBehind || known < len(batch)
 			batch = batch[:known]
 			return send(l)
 		}
-		for _, x := range batch {
-			confirmed[x.seq] = true
-		}
+		confirmed = seqsOf(batch)
 		return l.do(ctx, func(ctx context.Context, q querier) error { return t.wrap(t.confirmBatch(ctx, q, s, batch)) })
 	})
 	if err != nil || len(confirmed) == 0 {
@@ -350,15 +363,18 @@ func (r *relay) move(ctx context.Context, t *table, s selection) (batch []*row, 
 }
 
 // countConfirmed returns how many of a batch's first rows need no confirmation.
-func (r *relay) countConfirmed(batch []*row, hasStandby bool) int {
+func (r *relay) countConfirmed(batch []*row, hasStandby bool, listed map[int64]bool) (count int) {
 	if r.owner != nil {
 		r.owner.news.isWanted.Store(hasStandby && r.owner.pool.ShowsWarnings())
 	}
-	switch {
-	case !hasStandby:
+	if !hasStandby {
 		return len(batch)
-	case r.owner == nil:
-		return 0
 	}
-	return r.owner.news.takeConfirmed(batch)
+	if r.owner != nil {
+		count = r.owner.news.takeConfirmed(batch)
+	}
+	for count < len(batch) && listed[batch[count].seq] {
+		count++
+	}
+	return count
 }

@@ -137,6 +137,13 @@ func (l *lease) do(ctx context.Context, step leaseStep) error {
 	return err
 }
 
+// doInTurn is do for a step that runs beside confirm.
+func (l *lease) doInTurn(ctx context.Context, step leaseStep) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.do(ctx, step)
+}
+
 // mustConfirm reports whether a batch has to wait for a standby.
 func (l *lease) mustConfirm(ctx context.Context) (must bool, err error) {
 	if l.dialect != mysql {

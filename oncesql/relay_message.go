@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/oncemq/oncemq"
+	"github.com/oncemq/oncemq/internal/client/received"
 	"github.com/oncemq/oncemq/internal/message"
 	"github.com/oncemq/oncemq/internal/message/forward"
 )
@@ -11,26 +12,24 @@ import (
 // unreadable stands for the address of a row whose message cannot be read.
 const unreadable = "?"
 
-// addressOf returns where an encoded message goes.
-func addressOf(encoded []byte) (string, error) {
-	s, err := message.ParseSections(encoded, message.Limits{})
-	if err != nil {
-		return unreadable, err
+// parse finds the row's sections and its address.
+func (x *row) parse() (err error) {
+	x.address = unreadable
+	if x.sections, err = message.ParseSections(x.encoded, message.Limits{}); err != nil {
+		return err
 	}
-	p, err := message.DecodeProperties(s.Properties, message.Limits{})
+	p, err := message.DecodeProperties(x.sections.Properties, message.Limits{})
 	if err != nil || p.To == "" {
-		return unreadable, errors.Join(errors.New("the message has no address"), err)
+		return errors.Join(errors.New("the message has no address"), err)
 	}
-	return p.To, nil
+	x.address = p.To
+	return nil
 }
 
 // message returns the row's message, with the time that it has spent in the table taken off its TTL and its delay. Its
 // mark makes a topic refuse it for as long as nothing would keep it.
 func (x *row) message() (*oncemq.Message, error) {
-	s, err := message.ParseSections(x.encoded, message.Limits{})
-	if err != nil {
-		return nil, err
-	}
+	s := x.sections
 	header, err := message.DecodeHeader(s.Header)
 	if err != nil {
 		return nil, err
@@ -40,7 +39,7 @@ func (x *row) message() (*oncemq.Message, error) {
 	delay := annotations.Get(forward.DeliveryDelay).Integer()
 	ttl := int64(header.TTL.V)
 	if x.ageMillis <= 0 || (ttl == 0 && delay <= 0) {
-		return oncemq.ParseMessage(s.Join())
+		return received.Encoded(s.Join()).(*oncemq.Message), nil
 	}
 	if delay > 0 {
 		annotations.Put(message.Symbol(forward.DeliveryDelay), max(delay-x.ageMillis, 0))
@@ -58,5 +57,5 @@ func (x *row) message() (*oncemq.Message, error) {
 		p.AbsoluteExpiryTime = message.Some(message.Timestamp(1)) // past by every clock
 		s.Properties = message.AppendProperties(nil, &p)
 	}
-	return oncemq.ParseMessage(s.Join())
+	return received.Encoded(s.Join()).(*oncemq.Message), nil
 }

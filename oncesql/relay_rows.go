@@ -1,17 +1,22 @@
 package oncesql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/oncemq/oncemq/internal/message"
 )
 
-// The limits of one batch. It has at most batchRows rows, and takes no more once it has batchBytes.
+// The limits of one batch. It has at most batchRows rows, and takes no more once it has batchBytes. Once a batch of new
+// rows has been full on PostgreSQL, the next ones have up to backlogRows.
 const (
-	batchRows  = 256
-	batchBytes = 4 << 20
+	batchRows   = 256
+	backlogRows = 2048
+	batchBytes  = 4 << 20
 )
 
 // row is a row of the outbox table, and what a relay has done with it.
@@ -21,9 +26,10 @@ type row struct {
 	behind             bool // an earlier row of its group is blocked, and is not in the batch
 	encoded            []byte
 
-	address string
-	fate    fate
-	reason  string // why it stays
+	sections message.Sections // of encoded
+	address  string
+	fate     fate
+	reason   string // why it stays
 }
 
 // fate is what has become of a row.
@@ -41,7 +47,10 @@ const (
 type selection struct {
 	address string // as in the column blocked_address
 	after   int64  // a seq
+	limit   int    // replaces batchRows
 }
+
+func (s selection) rows() int { return cmp.Or(s.limit, batchRows) }
 
 // lockRelaySQL also rules out plans that read blocked rows, and limits how long the server waits for the relay. While
 // it sends a large batch, only tcp_user_timeout applies, which works on Linux since PostgreSQL 12.
@@ -87,7 +96,7 @@ func (t *table) mayHaveRows(ctx context.Context, q querier, floor int64) (bool, 
 // with all earlier rows of its group.
 func (s selection) query(d dialect) (template string, args []any) {
 	small := "NULL" // elsewhere, messages could make the server sort on its disk
-	limit := " LIMIT " + strconv.Itoa(batchRows)
+	limit := " LIMIT " + strconv.Itoa(s.rows())
 	earlier := "SELECT 1 FROM {table} AS b {by group} WHERE b.blocked_group = f.order_key"
 	if s.address != "" && s.after > 0 {
 		earlier += " AND b.seq <= ?"
@@ -100,7 +109,7 @@ func (s selection) query(d dialect) (template string, args []any) {
 	if d == postgres { // with the other form, it may scan the primary key
 		where = "(blocked_address, seq) > (?, ?) AND blocked_address <= ? ORDER BY blocked_address, seq"
 		args = append(args, s.address)
-		small = fmt.Sprint("CASE WHEN length(message) <= ", batchBytes/batchRows, " THEN message END")
+		small = fmt.Sprint("CASE WHEN length(message) <= ", batchBytes/s.rows(), " THEN message END")
 	}
 	return "SELECT seq, order_key, size, added_at, {now} - added_at, small, COALESCE((" + earlier + " LIMIT 1), 0) > 0 " +
 		"FROM (SELECT seq, order_key, length(message) AS size, added_at, " + small + " AS small " +
@@ -121,7 +130,7 @@ func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []
 			unread[x.seq] = x
 		}
 	}
-	isFull = len(batch) == batchRows || size >= batchBytes
+	isFull = len(batch) == s.rows() || size >= batchBytes
 	if err != nil || len(unread) == 0 {
 		return batch, isFull, err
 	}

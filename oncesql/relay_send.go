@@ -48,8 +48,7 @@ type closure struct {
 // them. After a refusal it goes on with single rows, to find the cause. It stops when mayGoOn returns an error.
 func (c *courier) deliver(ctx context.Context, batch []*row, step int, mayGoOn func() error) error {
 	for _, x := range batch {
-		var err error
-		if x.address, err = addressOf(x.encoded); err != nil {
+		if err := x.parse(); err != nil {
 			x.block(refused, "the message is unreadable: "+err.Error())
 		}
 	}
@@ -63,7 +62,7 @@ func (c *courier) deliver(ctx context.Context, batch []*row, step int, mayGoOn f
 			for _, x := range rows {
 				x.fate = done
 			}
-			step = min(2*step, batchRows)
+			step = min(2*step, backlogRows)
 		case !isRefusal(err):
 			return err
 		case len(rows) > 1:
@@ -84,7 +83,7 @@ func (c *courier) sendable(batch []*row) (rows []*row) {
 		if x.fate == pending {
 			if x.behind || blocked[x.order] {
 				x.block(followed, "an earlier message of its group is blocked")
-			} else if why, closed := c.closed[label(x.address)]; closed && 2*x.size > why.size {
+			} else if why, closed := c.closureOf(x); closed && 2*x.size > why.size {
 				x.block(untried, why.reason)
 			}
 		}
@@ -95,6 +94,13 @@ func (c *courier) sendable(batch []*row) (rows []*row) {
 		}
 	}
 	return rows
+}
+
+func (c *courier) closureOf(x *row) (why closure, closed bool) {
+	if len(c.closed) > 0 {
+		why, closed = c.closed[label(x.address)]
+	}
+	return why, closed
 }
 
 // isRefusal reports whether err says that a send had no effect, and may be the fault of its rows or their addresses.

@@ -29,6 +29,9 @@ type rowName struct {
 	hash    uint64
 }
 
+// maxConfirmed limits news.confirmed to a few megabytes.
+const maxConfirmed = 100_000
+
 var hashSeed = maphash.MakeSeed()
 
 func hashOf(encoded []byte) uint64 { return maphash.Bytes(hashSeed, encoded) }
@@ -38,7 +41,7 @@ func (n *news) add(inserts []*insertedRows) {
 	defer n.mu.Unlock()
 	for _, insert := range inserts {
 		for _, hash := range insert.hashes {
-			if n.confirmed == nil || len(n.confirmed) == maxRemembered { // another relay may have sent them
+			if n.confirmed == nil || len(n.confirmed) == maxConfirmed { // another relay may have sent them
 				n.confirmed = map[rowName]bool{}
 			}
 			n.confirmed[rowName{insert.addedAt, hash}] = true

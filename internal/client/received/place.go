@@ -63,6 +63,8 @@ var (
 	WaitsInBroker func(subject any, err error) bool
 	// ReportBlocked makes a *oncemq.Client send a relay's report, without waiting.
 	ReportBlocked func(client any, text string)
+	// Encoded returns a *oncemq.Message that is sent as those valid sections, and has no fields.
+	Encoded func(sections []byte) any
 	// IDOf returns the duplicate ID of a *oncemq.Message, or else its message ID as text, or else "".
 	IDOf func(message any) string
 	// ContentOf returns what a *oncemq.Message has in common with its repeats.
