@@ -341,17 +341,3 @@ def expires_in(sections: bytes) -> float:
                 case {"x-opt-oncemq-expires-in": int(millis)}:
                     return millis / 1000
     return math.inf
-
-
-def target_of(sections: bytes) -> str:
-    """Return the address in the sections, without decoding the body. Raises ValueError if there is none."""
-    reader = Reader(sections)
-    try:
-        while (descriptor := reader.section()) is not None:
-            value = reader.value()
-            if _BY_NAME.get(descriptor, descriptor) == _PROPERTIES:
-                check_target(value[2])
-                return str(value[2])
-    except Exception as error:
-        raise ValueError(f"cannot read the message's address: {error}") from error
-    raise ValueError("the message has no address")

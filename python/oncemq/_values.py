@@ -239,6 +239,10 @@ class Reader:
         self._at = at + 1
         return self.value()
 
+    def position(self) -> int:
+        """Return the number of bytes that have been read."""
+        return self._at
+
     def rest(self) -> bytes:
         """Return what has not been read."""
         return self._data[self._at :]

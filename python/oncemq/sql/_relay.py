@@ -19,19 +19,10 @@ from ._outbox_claim import CHECK_EVERY, Claim
 from ._outbox_schema import OutboxTable
 from ._relay_floor import Floor
 from ._relay_report import Reporter
-from ._relay_rows import (
-    BATCH_ROWS,
-    Fate,
-    Row,
-    Selection,
-    confirm,
-    must_confirm,
-    poll,
-    read_batch,
-    settle,
-)
+from ._relay_rows import BATCH_ROWS, SMALL_BATCH, Fate, Row, Selection, confirm, list_batch, poll, read_batch, settle
 from ._relay_send import MAX_REMEMBERED, Courier
 from ._relay_turn import Turn
+from ._replica import has_replica
 from ._silence import SILENCE
 
 _REST = 4  # how many times as long as an unsuccessful retry took the relay then keeps to other rows
@@ -71,6 +62,7 @@ class Relay:
         self._reporter = Reporter(table)
         self._holds_pool = False  # whether it has logged that it keeps a pool's connection
         self._floor = Floor()  # for the new rows on PostgreSQL
+        self._confirmed: list[int] = []  # the seq of new rows that the last commit has proved to be on the standby
         self._level_tries = _LEVEL_TRIES
         self._marks = False  # whether the table's rows can be marked
         self._retry_at = 0.0  # when the round goes on, or the next begins
@@ -94,6 +86,7 @@ class Relay:
                 raise
             except Exception as error:
                 self._floor = Floor()
+                self._confirmed = []
                 self._expects_rows = True
                 self._check_at = 0
                 if self._level_tries and has_sqlstate(error, _LEVEL_REFUSED):
@@ -140,6 +133,8 @@ class Relay:
         async with self._connections.use(SILENCE) as database:
             has_work, address = await poll(database, self._table, self._floor.seq, self._retried)
         self._expects_rows = has_work and bool(rows or not locks)  # a read-only MySQL server may always have work
+        if not has_work:
+            self._confirmed = []
         if time.monotonic() >= self._retry_at:
             await self._continue_round(address)
         if self._flowing:
@@ -159,9 +154,11 @@ class Relay:
     async def _move_new_rows(self) -> list[Row]:
         """Rest afterwards if commits come faster than small batches go, whose cost would slow the program down."""
         began = time.monotonic()
-        rows = await self._move(Selection())
+        confirmed, self._confirmed = frozenset(self._confirmed), []
+        rows = await self._move(Selection(), confirmed) if confirmed else []
+        rows = rows or await self._move(Selection())  # another relay may have sent those
         self._report(rows)
-        if 1 < len(rows) < BATCH_ROWS and not self._wakes.empty():
+        if 1 < len(rows) < SMALL_BATCH and not self._wakes.empty():
             await self._client.pool.waiter.sleep(min(2 * (time.monotonic() - began), _GATHER), Deadline(None))
         return rows
 
@@ -211,29 +208,40 @@ class Relay:
         """Send a batch, and record the fates of its rows in the table.
 
         A primary can show rows that its synchronous standby lacks. So a first transaction only confirms a batch. Its
-        commit frees the lock, so the second reads again, and sends the rows whose seq is confirmed.
+        commit frees the lock, so the second reads again, and sends the rows whose seq is confirmed. In a backlog, it
+        also lists the next batch, which its own commit confirms.
         """
         step = 1 if selection.address else BATCH_ROWS
         async with self._transaction() as turn, turn.locked(self._table):
             if turn.database.dialect is Dialect.POSTGRES and not selection.address:
                 await self._floor.review(turn.database, self._table)
                 selection = Selection(after=self._floor.seq)
-            batch = await read_batch(turn, self._table, selection)
-            if confirmed:
-                batch = [row for row in batch if row.seq in confirmed]
-            is_confirming = bool(batch) and not confirmed and await must_confirm(turn)
-            if is_confirming:
-                await confirm(turn.database, self._table, batch)
+            batch, unconfirmed = await self._read(turn, selection, confirmed)
+            if unconfirmed:
+                await confirm(turn.database, self._table, selection, unconfirmed[0])
             elif turn.database.dialect is not Dialect.SQLITE or not batch:
                 await self._courier.deliver(turn, batch, step)
                 await settle(turn.database, self._table, selection, batch)
+                if turn.has_standby and not selection.address and len(batch) >= SMALL_BATCH:
+                    self._confirmed = await list_batch(turn.database, self._table, selection)
                 return batch
-        if is_confirming:
-            return await self._move(selection, frozenset(row.seq for row in batch))
+        if unconfirmed:
+            return await self._move(selection, frozenset(unconfirmed))
         await self._courier.deliver(turn, batch, step)  # SQLite's transaction would lock out writers meanwhile
         async with self._transaction() as turn:
             await settle(turn.database, self._table, selection, batch)
         return batch
+
+    async def _read(self, turn: Turn, selection: Selection, confirmed: frozenset[int]) -> tuple[list[Row], list[int]]:
+        """Return either the rows to send, or the seq of those that must wait for a standby first."""
+        if turn.has_standby and not confirmed:
+            return [], await list_batch(turn.database, self._table, selection)
+        batch = await read_batch(turn, self._table, selection)
+        if confirmed:
+            return [row for row in batch if row.seq in confirmed], []
+        if batch and await has_replica(turn.database):
+            return [], [row.seq for row in batch]
+        return batch, []
 
     @contextlib.asynccontextmanager
     async def _transaction(self) -> AsyncIterator[Turn]:

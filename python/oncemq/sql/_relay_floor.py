@@ -13,7 +13,7 @@ from ._table import Table
 _COSTLY_PAGES = 1000  # from which a poll is worth shortening
 _IDLE_REVIEW = 30  # seconds after which an idle relay looks at a cheap poll again
 _RECHECK_REVIEWS = 5  # after which a poll starts at the beginning
-_RECHECK_PAGES = 10_000  # the cost of that poll which adds a review
+_RECHECK_PAGES = 1000  # the cost of that poll which adds a review
 
 # It reads as a poll does, up to the first new row after a seq.
 _FIRST_NEW = """SELECT seq FROM {table} WHERE (blocked_address, seq) > ('', ?) AND blocked_address <= ''
@@ -46,21 +46,23 @@ class Floor:
         self._recheck_in = 0  # reviews
 
     async def review(self, database: Database, table: Table) -> None:
-        """Move the floor, at most once a second, in the transaction that has the relay's lock."""
+        """Move the floor, about once a second, in the transaction that has the relay's lock."""
         self.due_at = self._review_at
         if time.monotonic() < self._review_at:
             return
         self.due_at = self._review_at = time.monotonic() + 1
         self._recheck_in -= 1
         start = self.seq if self._recheck_in > 0 else 0
-        pages = await _pages(database, table, start)
+        pages, has_row = await _try_poll(database, table, start)
         if not start:
             if pages < _COSTLY_PAGES:
                 self.seq = self._settled = self._drawn = 0
                 self.due_at += _IDLE_REVIEW
                 return
             self._recheck_in = _RECHECK_REVIEWS + pages // _RECHECK_PAGES
-        if start < self._settled:
+        if start < self._settled and not has_row:
+            self.seq = self._settled
+        elif start < self._settled:
             lowest = await table.run(database, f"SELECT LEAST(({_FIRST_NEW}) - 1, ?)", start, self._settled)
             self.seq = lowest.rows[0][0]
         elif pages >= _COSTLY_PAGES and self._settled == self._drawn:
@@ -68,6 +70,7 @@ class Floor:
         # It comes last, so that a later transaction reads what the writers have committed.
         if self._settled < self._drawn and self._writers.isdisjoint(await _writers(database)):
             self._settled = self._drawn
+            self.due_at = self._review_at = 0  # each poll is costly until the next review
 
     async def _draw(self, database: Database, table: Table) -> None:
         """Note a new number, and then who may have a lower one. An insert locks the table before it draws."""
@@ -77,11 +80,11 @@ class Floor:
         self._drawn = max(self._drawn, int(drawn.rows[0][0]))
 
 
-async def _pages(database: Database, table: Table, start: int) -> int:
-    """Return the pages that a poll reads. Those of a plan's outermost step include the others'."""
-    plan = (await table.run(database, "EXPLAIN (ANALYZE, BUFFERS) " + _FIRST_NEW, start)).rows
+async def _try_poll(database: Database, table: Table, start: int) -> tuple[int, bool]:
+    """Return the pages that a poll reads, and whether it finds a row. A plan's outermost step includes the others."""
+    plan = (await table.run(database, "EXPLAIN (ANALYZE, BUFFERS, TIMING OFF) " + _FIRST_NEW, start)).rows
     buffers = next((row[0] for row in plan if "Buffers:" in row[0]), "")
-    return sum(map(int, re.findall(r"(?:hit|read)=(\d+)", buffers)))
+    return sum(map(int, re.findall(r"(?:hit|read)=(\d+)", buffers))), "actual rows=0" not in plan[0][0]
 
 
 async def _writers(database: Database) -> set[str]:

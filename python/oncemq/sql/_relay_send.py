@@ -6,8 +6,7 @@ from .._connection import Send
 from .._core import ClientCore
 from .._errors import ENVIRONMENTAL, FORCED, HELD_BACK, RolledBack, is_temporary_gone
 from .._pool import log
-from .._sections import target_of
-from ._relay_message import aged, marked
+from ._relay_message import prepared
 from ._relay_rows import BATCH_ROWS, Fate, Row, label
 from ._relay_turn import Turn, transfer_time
 
@@ -40,7 +39,7 @@ class Courier:
         """
         for row in batch:
             try:
-                row.address = target_of(row.sections)
+                row.address, row.sections = prepared(row.sections, row.age_millis)
             except ValueError as error:
                 row.block(Fate.REFUSED, f"the message is unreadable: {error}")
         while rows := self._sendable(batch)[:step]:
@@ -75,7 +74,7 @@ class Courier:
         return rows
 
     async def _send(self, turn: Turn, rows: list[Row]) -> None:
-        sends = [Send(row.address, marked(aged(row.sections, row.age_millis)), hurried=True) for row in rows]
+        sends = [Send(row.address, row.sections, hurried=True) for row in rows]
         patience = _PATIENCE + transfer_time(sum(len(row.sections) for row in rows))
         await turn.keep_for(patience)
         tx = self._client.begin()

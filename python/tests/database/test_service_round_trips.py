@@ -10,7 +10,7 @@ import pytest
 import sqlalchemy.orm
 from oncemq._connection import Connection
 from oncemq._driver import sleep
-from oncemq.sql import _relay
+from oncemq.sql import _relay, _relay_turn
 from test_service import NO_BROKER, PATIENCE, done, entered, on
 
 
@@ -214,3 +214,27 @@ async def test_a_cancellation_during_begin_costs_only_its_own_connection(shop):
         while True:  # an answer may be there before the wait
             await shop.place(service, "sales")
     assert len(before & await connection_ids()) == 1
+
+
+@on("url", long=["async-url"])
+async def test_in_a_backlog_only_a_turn_that_commits_confirms_the_next(shop):
+    service, queue = shop.service(), shop.queue("sales")
+    confirmations, real_confirm = [], _relay.confirm
+
+    async def confirm(*arguments):
+        confirmations.append(shop.cluster.depth(queue))
+        await real_confirm(*arguments)
+
+    async with entered(service.transaction()) as db:
+        await done(service.send_all(db, [(queue, n) for n in range(2 * _relay.BATCH_ROWS + 1)]))
+    shop.own.execute("""CREATE SEQUENCE deletes;
+        CREATE FUNCTION fail_once() RETURNS trigger LANGUAGE plpgsql
+            AS $$ BEGIN PERFORM 1 / (nextval('deletes') - 1); RETURN NULL; END $$;
+        CREATE CONSTRAINT TRIGGER fail_once AFTER DELETE ON oncemq.outbox INITIALLY DEFERRED
+            FOR EACH ROW EXECUTE FUNCTION fail_once()""")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(_relay, "confirm", confirm)
+        patch.setattr(_relay_turn, "_LOCK", _relay_turn._LOCK.replace("<> '' AS has_standby", "= '' AS has_standby"))
+        async with entered(service):
+            await shop.until(lambda: not shop.count("oncemq.outbox"))
+    assert confirmations == [0, _relay.BATCH_ROWS] and shop.cluster.depth(queue) == 2 * _relay.BATCH_ROWS + 1
