@@ -6,9 +6,10 @@ import { firstColumn } from "./sql-query.js";
 const COSTLY_PAGES = 1000;
 /** A poll starts at the beginning after this many reviews, and one more for each RECHECK_PAGES that it has cost. */
 const RECHECK_REVIEWS = 5;
-const RECHECK_PAGES = 10_000;
+const RECHECK_PAGES = 1000;
 const REVIEW_MS = 1000;
 const EXPLAIN = "EXPLAIN (ANALYZE, BUFFERS, TIMING OFF)";
+const NO_ROWS = /actual rows=0\b/;
 
 /**
  * The others that may write to what this transaction has read, which includes the table behind a view. A transaction
@@ -42,22 +43,25 @@ export class Floor {
     const plan = this.#drawn === 0n && firstColumn(await ask(`${EXPLAIN} ${query}`));
     if (!plan || pagesOf(plan) >= COSTLY_PAGES) return ["new", "blocked"]; // only a turn can review it
     this.#reviewAt = performance.now() + REVIEW_MS;
-    return /actual rows=0\b/.test(plan[0]) ? [] : firstColumn(await ask(query));
+    return NO_ROWS.test(plan[0]) ? [] : firstColumn(await ask(query));
   }
 
-  /** Moves the floor, at most once a second. */
+  /** Moves the floor, about once a second. */
   async review(turn: Turn): Promise<void> {
     if (performance.now() < this.#reviewAt) return;
     this.#reviewAt = performance.now() + REVIEW_MS;
     const start = --this.#recheckIn > 0 ? this.seq : 0n;
     const first = firstNew(turn.table, start);
-    const pages = pagesOf(await texts(turn, `${EXPLAIN} ${first}`));
+    const plan = await texts(turn, `${EXPLAIN} ${first}`);
+    const pages = pagesOf(plan);
     if (start === 0n && pages < COSTLY_PAGES) {
       this.seq = this.#settled = this.#drawn = 0n;
       return;
     }
     if (start === 0n) this.#recheckIn = RECHECK_REVIEWS + pages / RECHECK_PAGES;
-    if (start < this.#settled) {
+    if (start < this.#settled && NO_ROWS.test(plan[0])) {
+      this.seq = this.#settled;
+    } else if (start < this.#settled) {
       this.seq = BigInt((await texts(turn, `SELECT LEAST((${first}) - 1, ${this.#settled})::text`))[0]);
     } else if (pages >= COSTLY_PAGES && this.#settled === this.#drawn) {
       await this.#draw(turn);
@@ -65,6 +69,7 @@ export class Floor {
     // It comes last, so that a later transaction reads what the writers have committed.
     if (this.#settled < this.#drawn && !(await texts(turn, WRITERS)).some((name) => this.#writers.includes(name))) {
       this.#settled = this.#drawn;
+      this.#reviewAt = 0; // each poll is costly until the next review
     }
   }
 

@@ -5,7 +5,11 @@ import type { Turn } from "./relay-turn.js";
 import { aged } from "./sections.js";
 
 export const NOW = "CAST(extract(epoch FROM statement_timestamp()) * 1000 AS BIGINT)";
-export const BATCH_ROWS = 256;
+/** A relay's name for a row. Its seq alone is not enough, because a restore reuses numbers. */
+const ROW_NAME = "seq || ' ' || added_at";
+/** The most new rows in a batch. Blocked ones are read again and again, so their batches are small. */
+export const BATCH_ROWS = 2048;
+export const SMALL_BATCH_ROWS = 256;
 const BATCH_BYTES = 4 << 20; // from which a batch takes no more rows
 const MAX_LABEL = 255;
 
@@ -18,6 +22,7 @@ export type Fate = "pending" | "done" | "refused" | "follows" | "untried";
 /** A row, and what a relay has done with it. Its numbers are text, because programs tell pg to round a BIGINT. */
 export interface Row {
   seq: string;
+  name: string;
   order: string;
   /** Whether an earlier row of its group is blocked, and is not in the batch. */
   behind: boolean;
@@ -30,46 +35,62 @@ export interface Row {
   reason: string;
 }
 
-type Head = Pick<Row, "seq" | "order" | "behind"> & { size: number; age: string; message: Buffer | null };
+type Head = Pick<Row, "name" | "order" | "behind"> & { size: number; age: string; message: Buffer | null };
 
-/** Returns the name of a row. Its seq alone is not enough, because a restore or a promotion reuses numbers. */
+/** Returns a writer's name for a row. */
 export function fingerprint(seq: string, stored: Buffer): string {
   return `${seq} ${digest(stored)}`;
 }
 
-/** Returns the first rows of an address that follow a seq. */
+/**
+ * Returns the first rows of an address that follow a seq. A single statement lists them, and so sees each row together
+ * with all earlier rows of its group.
+ */
 export async function readBatch(turn: Turn, address: string, after: bigint): Promise<Row[]> {
-  const heads = new Map<string, Head>();
-  let bytes = 0;
-  for (const head of await list(turn, address, after)) {
-    if (bytes >= BATCH_BYTES) break;
-    heads.set(head.seq, head);
-    bytes += head.size;
-  }
-  const large = [...heads.values()].filter(({ message }) => !message).map(({ seq }) => seq);
-  const found = large.length === 0 ? [] : await turn.query<{ seq: string; message: Buffer }>(
-    `SELECT seq::text, message FROM ${turn.table} WHERE seq = ANY($1)`, [large], bytes);
-  for (const { seq, message } of found) (heads.get(seq) as Head).message = message;
-  return [...heads.values()].flatMap((head) => head.message ? load(head, head.message) : []);
-}
-
-/** It uses a single statement, which sees each row together with all earlier rows of its group. */
-function list(turn: Turn, address: string, after: bigint): Promise<Head[]> {
   const limit = address ? `AND b.seq <= ${after}` : "";
-  return turn.query(`SELECT seq::text, order_key::text AS order, size, GREATEST(${NOW} - added_at, 0)::text AS age,
-      CASE WHEN size <= ${BATCH_BYTES / BATCH_ROWS} THEN message END AS message,
+  const columns = "blocked_address, seq, order_key, added_at, message, length(message) AS size";
+  const heads = await turn.query<Head>(`SELECT ${ROW_NAME} AS name, order_key::text AS order, size,
+      GREATEST(${NOW} - added_at, 0)::text AS age, CASE WHEN total <= ${BATCH_BYTES} THEN message END AS message,
       (SELECT 1 FROM ${turn.table} AS b WHERE b.blocked_group = f.order_key ${limit} LIMIT 1) IS NOT NULL AS behind
-    FROM (SELECT seq, order_key, message, length(message) AS size, added_at FROM ${turn.table}
-      WHERE (blocked_address, seq) > ($1, ${after}) AND blocked_address <= $1
-      ORDER BY blocked_address, seq LIMIT ${BATCH_ROWS}) AS f ORDER BY f.seq`, [address]);
+    FROM (SELECT *, sum(size) OVER (ORDER BY blocked_address, seq ROWS UNBOUNDED PRECEDING) AS total
+      FROM (SELECT ${columns} FROM ${firstRows(turn, address, after)}) AS r) AS f
+    WHERE total - size < ${BATCH_BYTES} ORDER BY f.blocked_address, f.seq`, [address]);
+  const last = heads.at(-1);
+  if (last && !last.message) { // it may be so large that it needs more time
+    const read = `SELECT message FROM ${turn.table} WHERE ${among([{ seq: seqOf(last) }])}`;
+    last.message = (await turn.query<Head>(read, [address], last.size))[0]?.message;
+  }
+  return heads.flatMap((head) => head.message ? load(head, head.message) : []);
 }
 
-function load({ seq, order, behind, age }: Head, stored: Buffer): Row {
+function firstRows({ table }: Turn, address: string, after: bigint | string): string {
+  return `${table} WHERE (blocked_address, seq) > ($1, ${after}) AND blocked_address <= $1
+    ORDER BY blocked_address, seq LIMIT ${address ? SMALL_BATCH_ROWS : BATCH_ROWS}`;
+}
+
+/**
+ * Returns a condition for some rows of the address $1, in their order. It suits both indexes: if the table was last
+ * analyzed empty, "seq = ANY" can scan all of the wrong one for each row. IS TRUE makes the list a hash table.
+ */
+function among(rows: Pick<Row, "seq">[]): string {
+  const seqs = rows.map(({ seq }) => seq);
+  return `blocked_address = $1 AND seq BETWEEN ${seqs[0]} AND ${seqs.at(-1)}
+    AND (seq IN (SELECT unnest('{${seqs.join()}}'::bigint[]))) IS TRUE`;
+}
+
+function seqOf({ name }: Head): string {
+  return name.slice(0, name.indexOf(" "));
+}
+
+function load(head: Head, stored: Buffer): Row {
+  const { name, order, behind, age } = head;
+  const seq = seqOf(head);
   try {
-    return { seq, order, behind, stored, ...aged(stored, Number(age)), fate: "pending", reason: "" };
+    const { address, sections } = aged(stored, Number(age));
+    return { seq, name, order, behind, stored, address, sections, fate: "pending", reason: "" };
   } catch (error) {
     const reason = `the message is unreadable: ${describe(error)}`;
-    return { seq, order, behind, stored, address: "?", sections: stored, fate: "refused", reason };
+    return { seq, name, order, behind, stored, address: "?", sections: stored, fate: "refused", reason };
   }
 }
 
@@ -80,29 +101,45 @@ export async function nextBlocked(turn: Turn, after: string): Promise<string> {
   return found?.address ?? "";
 }
 
-/** Makes the commit wait until the standby has the rows. It waits only after a write, even an undone one. */
-export function writeAndUndo(turn: Turn, batch: Row[]): void {
+/** Makes the commit wait until the standby has all rows that were read. It waits only after a write, even undone. */
+export function writeAndUndo(turn: Turn, address: string, first: Row): void {
   turn.hold("SAVEPOINT oncemq_write");
-  remove(turn, batch);
+  remove(turn, address, [first]);
   turn.hold("ROLLBACK TO SAVEPOINT oncemq_write");
 }
 
-function remove(turn: Turn, rows: Row[]): void {
-  turn.hold(`DELETE FROM ${turn.table} WHERE seq = ANY($1)`, `{${rows.map(({ seq }) => seq).join()}}`);
+function remove(turn: Turn, address: string, rows: Row[]): void {
+  turn.hold(`DELETE FROM ${turn.table} WHERE ${among(rows)}`, address);
+}
+
+/**
+ * Deletes new rows that the broker has yet to confirm, in a way that settle can undo. With a standby, it returns the
+ * names of the rows after them, which this turn's commit confirms. The next turn still reads from the start, because
+ * a lower seq can commit late.
+ */
+export async function removeAhead(turn: Turn, batch: Row[]): Promise<string[]> {
+  turn.hold("SAVEPOINT oncemq_ahead");
+  remove(turn, "", batch);
+  const next = `SELECT ${ROW_NAME} AS name FROM ${firstRows(turn, "", batch[batch.length - 1].seq)}`;
+  const [{ names }] = await turn.query<{ names: string | null }>(`SELECT string_agg(name, ',') AS names
+    FROM (${next}) AS n WHERE current_setting('synchronous_standby_names') > ''`, [""]);
+  return names?.split(",") ?? [];
 }
 
 /** Deletes the rows that are done, and marks the others as blocked. address is that of readBatch. */
-export async function settle(turn: Turn, address: string, batch: Row[]): Promise<void> {
+export async function settle(turn: Turn, address: string, batch: Row[], isRemoved: boolean): Promise<void> {
+  const done = batch.filter(({ fate }) => fate === "done");
+  if (isRemoved && done.length === batch.length) return;
+  if (isRemoved) turn.hold("ROLLBACK TO SAVEPOINT oncemq_ahead");
   const marked = batch.filter(({ fate }) => address ? fate === "refused" : fate !== "done");
   if (marked.length > 0) {
-    await turn.query(`UPDATE ${turn.table} AS t
-      SET blocked_address = m.address, blocked_reason = m.reason, blocked_group = order_key
-      FROM unnest($1::bigint[], $2::text[], $3::text[]) AS m (seq, address, reason)
-      WHERE t.seq = ANY($1) AND t.seq = m.seq AND blocked_reason <> m.reason`,
-    [marked.map(({ seq }) => seq), marked.map((row) => label(row.address)), marked.map((row) => label(row.reason))]);
+    const marks = Object.fromEntries(marked.map((row) => [row.seq, [label(row.address), label(row.reason)]]));
+    const mark = "$2::jsonb -> seq::text"; // the plan of a join could be as bad as that of "seq = ANY"
+    await turn.query(`UPDATE ${turn.table}
+      SET blocked_address = ${mark} ->> 0, blocked_reason = ${mark} ->> 1, blocked_group = order_key
+      WHERE ${among(marked)} AND blocked_reason <> ${mark} ->> 1`, [address, JSON.stringify(marks)]);
   }
-  const done = batch.filter(({ fate }) => fate === "done");
-  if (done.length > 0) remove(turn, done);
+  if (done.length > 0) remove(turn, address, done);
 }
 
 /** Returns a text as all languages write it into the columns blocked_address and blocked_reason. */

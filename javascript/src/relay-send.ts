@@ -30,13 +30,13 @@ export class Courier {
 
   /**
    * Gives each row a fate. It starts with step rows at once, and doubles that while the broker takes them. After a
-   * refusal it goes on with single rows, to find the cause.
+   * refusal it goes on with single rows, to find the cause. meanwhile runs during the first send, if there is one.
    */
-  async deliver(turn: Turn, batch: Row[], step: number): Promise<void> {
-    for (;;) {
+  async deliver(turn: Turn, batch: Row[], step: number, meanwhile?: () => Promise<void>): Promise<void> {
+    for (; ; meanwhile = undefined) {
       const rows = this.#sendable(batch).slice(0, step);
       if (rows.length === 0) return;
-      const result = await this.#send(turn, rows);
+      const result = await this.#send(turn, rows, meanwhile);
       if (result === "committed") {
         for (const row of rows) row.fate = "done";
         step = Math.min(2 * step, BATCH_ROWS);
@@ -54,7 +54,7 @@ export class Courier {
     const blockedGroups = new Set<string>();
     for (const row of batch) {
       if (row.fate === "pending") {
-        const closure = this.closed.get(label(row.address));
+        const closure = this.closed.size > 0 && this.closed.get(label(row.address));
         if (row.behind || blockedGroups.has(row.order)) {
           block(row, "follows", "an earlier message of its group is blocked");
         } else if (closure && 2 * row.sections.length > closure.size) {
@@ -67,7 +67,7 @@ export class Courier {
   }
 
   /** It makes one attempt, because only a relay that has its lock may send. */
-  async #send(turn: Turn, rows: Row[]): Promise<Result> {
+  async #send(turn: Turn, rows: Row[], meanwhile?: () => Promise<void>): Promise<Result> {
     const { broker } = this;
     const timeout = COMMIT_MS + transferTime(rows.reduce((sum, { sections }) => sum + sections.length, 0));
     const sends = rows.map(({ address, sections }) => ({ address, sections, isFromOutbox: true }));
@@ -76,8 +76,10 @@ export class Courier {
       const connection = await session.connect(connecting);
       await turn.keepFor(timeout + COMMIT_MS); // including the next wait for a connection
       const id = connection.nextId();
-      return broker.deadline({ timeout }).during((deadline) =>
+      const outcome = broker.deadline({ timeout }).during((deadline) =>
         session.outcome(connection, id, connection.commit(id, sends, [], HOLD_MS), deadline));
+      await Promise.all([outcome, meanwhile?.().finally(() => outcome)]); // even after an error, the lock outlasts it
+      return outcome;
     }));
   }
 

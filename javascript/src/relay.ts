@@ -5,7 +5,9 @@ import { CHECK_EVERY_MS, type Claim } from "./outbox-claim.js";
 import type { Pool } from "./pool.js";
 import { Floor } from "./relay-floor.js";
 import { Reporter } from "./relay-report.js";
-import { BATCH_ROWS, fingerprint, nextBlocked, readBatch, type Row, settle, writeAndUndo } from "./relay-rows.js";
+import {
+  BATCH_ROWS, fingerprint, nextBlocked, readBatch, removeAhead, type Row, settle, SMALL_BATCH_ROWS, writeAndUndo,
+} from "./relay-rows.js";
 import { Courier, MAX_REMEMBERED } from "./relay-send.js";
 import { type Server, type Source, takeTurn } from "./relay-turn.js";
 import { firstAnswer, withLoan } from "./sql-pool.js";
@@ -28,7 +30,7 @@ const MAX_CONFIRMED = 10_000;
 export class Relay {
   readonly #courier: Courier;
   readonly #reporter: Reporter;
-  /** The fingerprints of rows that the standby has. Forgetting one only costs a turn. */
+  /** The names or fingerprints of rows that the standby has. Forgetting one only costs a turn. */
   readonly #confirmed = new Set<string>();
   /** It passes at a commit of this process since the latest pass began. */
   #woken = new Deadline();
@@ -117,7 +119,7 @@ export class Relay {
     if (this.#flowing.length > 0) return;
     const pause = Math.max(0, Math.min(this.poll, this.#retryAt - performance.now()));
     if (rows.length === 0) await stopping.sleep(pause, this.#woken);
-    else if (rows.length > 1 && rows.length < BATCH_ROWS) await stopping.sleep(GATHER_MS);
+    else if (rows.length > 1 && rows.length < SMALL_BATCH_ROWS) await stopping.sleep(GATHER_MS);
   }
 
   /** address is the next one with blocked rows, or empty at the end of a round. */
@@ -163,22 +165,25 @@ export class Relay {
    */
   async #move(address: string, after = 0n): Promise<Row[]> {
     const confirmed = this.#confirmed;
-    const nameOf = ({ seq, stored }: Row) => fingerprint(seq, stored);
+    const isConfirmed = (row: Row) => confirmed.delete(row.name) || confirmed.delete(fingerprint(row.seq, row.stored));
+    let following: string[] | undefined;
     this.#courier.closed.delete(address);
     const [batch, others] = await takeTurn(this.source, async (turn) => {
       if (!address) await this.#floor.review(turn);
       const batch = await readBatch(turn, address, address ? after : this.#floor.seq);
       this.#server = turn.server;
-      const end = this.hasStandby ? batch.findIndex((row) => !confirmed.delete(nameOf(row))) : -1;
+      const end = this.hasStandby ? batch.findIndex((row) => !isConfirmed(row)) : -1;
       const others = end < 0 ? [] : batch.splice(end);
-      await this.#courier.deliver(turn, batch, address ? 1 : BATCH_ROWS);
-      await settle(turn, address, batch);
-      if (others.length > 0) writeAndUndo(turn, others);
+      const workAhead = async () => void (following = await removeAhead(turn, batch));
+      const isLarge = batch.length > SMALL_BATCH_ROWS; // for fewer rows, that is not worth a round trip
+      await this.#courier.deliver(turn, batch, address ? 1 : BATCH_ROWS, isLarge ? workAhead : undefined);
+      await settle(turn, address, batch, Boolean(following));
+      if (others.length > 0) writeAndUndo(turn, address, others[0]);
       return [batch, others];
     });
     const isWaiting = batch.length === 0 && others.length > 0;
     if (isWaiting && confirmed.size >= MAX_CONFIRMED) confirmed.clear(); // other relays have sent those
-    for (const row of others) confirmed.add(nameOf(row));
+    for (const name of following ?? others.map((row) => row.name)) confirmed.add(name);
     return isWaiting ? this.#move(address, after) : batch;
   }
 

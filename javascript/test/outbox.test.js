@@ -4,7 +4,8 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { classify, Inbox, Outbox, Reject, RetryLater } from "oncemq";
 import pg from "pg";
-import { drain, newQueue, open, site } from "./nodes.js";
+import { drain, newQueue, open, site, startProxy } from "./nodes.js";
+import { stateOf, until } from "./services.js";
 
 /** @param {import("node:test").TestContext} t */
 async function setUp(t) {
@@ -20,10 +21,10 @@ async function setUp(t) {
     return work(db).finally(() => db.query(end).finally(() => db.release()));
   };
   /** Runs a relay until it has sent a further message, and returns those before it. */
-  const relayed = async () => {
+  const relayed = async (through = client) => {
     await transact((db) => outbox.add(db, `${name}.end`, null));
     const stop = new AbortController();
-    const relay = outbox.relay(client, pool, { poll: 10, signal: stop.signal });
+    const relay = outbox.relay(through, pool, { poll: 10, signal: stop.signal });
     await client.transaction(async (tx) => tx.accept(await tx.receive(`${name}.end`) ?? assert.fail()));
     stop.abort();
     await relay;
@@ -53,13 +54,52 @@ test("concurrent calls of add in one transaction keep their order", async (t) =>
 
 test("addAll keeps the order, returns the IDs, and stores nothing after a rollback that overtakes it", async (t) => {
   const { name, outbox, transact, relayed } = await setUp(t);
-  const large = "x".repeat(20_000); // the relay reads it with a second statement
+  const large = "x".repeat(5 << 20); // the relay reads it with a second statement
   const ids = await transact((db) => outbox.addAll(db, [[name, 1, { groupId: "g" }], [name, large], [name, 3]]));
   /** @type {import("oncemq").SendArguments[]} */
   const undone = Array.from({ length: 700 }, (_, n) => [name, n, { groupId: `g${n}` }]);
   await transact((db) => Promise.all([outbox.addAll(db, undone), db.query("ROLLBACK; BEGIN")]));
   assert.deepEqual((await relayed()).map((each) => [each.body, each.duplicateId]),
     [[1, ids[0]], [large, ids[1]], [3, ids[2]]]);
+});
+
+/** @type {(address: string, length: number) => import("oncemq").SendArguments[]} */
+const numbered = (address, length) => Array.from({ length }, (_, n) => [address, n]);
+
+test("a relay keeps the rows that it has deleted ahead, if the broker does not get them", async (t) => {
+  const { name, outbox, transact, relayed } = await setUp(t);
+  const proxy = await startProxy(t);
+  const through = await open(t, proxy.url);
+  await transact((db) => outbox.addAll(db, numbered(`${name}.bulk`, 300)));
+  proxy.lose = "commit";
+  await relayed(through);
+  assert.deepEqual([proxy.lose, (await stateOf(`${name}.bulk`)).depth], ["", 300]);
+});
+
+test("in a large batch, only a row that cannot go stays, with the rest of its group", async (t) => {
+  const { name, outbox, pool, transact, relayed } = await setUp(t);
+  await transact((db) => outbox.addAll(db, [1, 2, 3].map((n) => [name, n, { groupId: "g" }])));
+  await transact((db) => outbox.addAll(db, numbered(`${name}.bulk`, 300)));
+  await pool.query(`UPDATE ${name} SET message = 'garbage' WHERE seq = 2`);
+  assert.deepEqual((await relayed()).map(({ body }) => body), [1]);
+  const { rows } = await pool.query(`SELECT seq, blocked_address AS address FROM ${name} ORDER BY seq`);
+  assert.deepEqual(rows, [{ seq: "2", address: "?" }, { seq: "3", address: name }]);
+  assert.equal((await stateOf(`${name}.bulk`)).depth, 300);
+});
+
+test("a row that commits during a large turn is not overtaken by its group's next", async (t) => {
+  const { name, outbox, pool, transact, relayed } = await setUp(t);
+  const [late, lock] = [await pool.connect(), await pool.connect()];
+  await late.query("BEGIN");
+  await outbox.add(late, name, 1, { groupId: "g" });
+  await transact((db) => outbox.addAll(db, numbered(`${name}.bulk`, 2100)));
+  await lock.query(`BEGIN; SELECT FROM ${name} WHERE seq = 3 FOR UPDATE`); // the relay's delete waits for it
+  const relaying = relayed();
+  await until(() => stateOf(`${name}.bulk`).then(({ depth }) => depth === 2048, () => false));
+  await late.query("COMMIT").finally(() => late.release());
+  await transact((db) => outbox.add(db, name, 2, { groupId: "g" }));
+  await lock.query("COMMIT").finally(() => lock.release());
+  assert.deepEqual((await relaying).map(({ body }) => body), [1, 2]);
 });
 
 for (const groupId of [undefined, "g"]) {
