@@ -24,8 +24,9 @@ const MUST_ESCALATE = `SELECT 1 FROM (SELECT count(*) + ${ESCALATE_AT} AS needed
 export function orderKey(text: string): bigint {
   // It works in two halves, because a bigint for each byte is slow. The prime is 2^40 + 0x1b3.
   let [high, low] = [0xcbf29ce4, 0x84222325];
-  for (const byte of Buffer.from(text)) {
-    low = (low ^ byte) >>> 0;
+  const bytes = Buffer.from(text);
+  for (let i = 0; i < bytes.length; i++) {
+    low = (low ^ bytes[i]) >>> 0;
     high = (high * 0x1b3 + (low << 8) + Math.floor(low * 0x1b3 / 2 ** 32)) >>> 0;
     low = low * 0x1b3 >>> 0;
   }

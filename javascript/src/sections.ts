@@ -5,7 +5,7 @@ import { DUPLICATE_ID, idOf, labelOf, newId, type Outgoing } from "./identity.js
 import { type DeadLetter, Message, ORIGIN } from "./message.js";
 import { deathsOf, Origin } from "./origin.js";
 import {
-  binary, decodeValue, entriesOf, isBytes, itemsOf, list, map, NULL, Reader, string, symbol, timestamp, TypedNumber,
+  binary, decodeValue, entriesOf, isBytes, itemAt, itemsOf, MAP, NULL, Reader, symbol, timestamp, TypedNumber,
   uint, ulong, UUID, Writer,
 } from "./values.js";
 
@@ -27,6 +27,8 @@ const BY_NAME = new Map<unknown, number>([
 /** The bytes that begin a section, by its code. */
 const HEADS: Record<number, Buffer> = {};
 const DURABLE = Buffer.of(0x41);
+/** The headers without a TTL, by priority. */
+const HEADERS: Buffer[][] = [];
 const JMS_TYPE = "x-opt-jms-msg-type";
 const JMS_MAP = new TypedNumber("byte", 2);
 /** The annotations that say how to read a body. */
@@ -43,8 +45,9 @@ const EXPIRY = 8;
 /** Returns a message's sections. It throws TypeError or RangeError for a field that cannot be sent. */
 export function encode(out: Outgoing): Buffer {
   const writer = new Writer();
-  const rest = [...properties(out), ...applicationProperties(out.message, writer), ...body(out.message, writer)];
-  const sections = Buffer.concat([...header(out.message), ...annotations(out, writer), ...rest]);
+  const { message } = out;
+  const rest = properties(out, writer).concat(applicationProperties(message, writer), body(message, writer));
+  const sections = Buffer.concat(header(message).concat(annotations(out, writer), rest));
   if (sections.length > MAX_SIZE) throw new RangeError(`the message has ${sections.length} bytes: the limit is 64 MiB`);
   return sections;
 }
@@ -59,29 +62,35 @@ function whole(name: string, value: number, least: number, most: number): number
   throw new RangeError(`${name} is ${value}: want a number from ${least} to ${most}`);
 }
 
-function text(name: string, value: unknown, as = string): Buffer {
+function text(name: string, value: unknown, as?: (value: string) => Buffer): string | Buffer {
   if (value === undefined || value === null) return NULL;
   if (typeof value !== "string") throw new TypeError(`${name} must be a string`);
-  return as(value);
+  return as ? as(value) : value;
 }
 
-function id(value: unknown): Buffer {
+function id(value: unknown): string | Buffer {
   if (typeof value === "bigint" || Number.isSafeInteger(value)) return ulong(BigInt(value as number));
-  return isBytes(value) || value instanceof UUID ? new Writer().value(value) : text("an ID", value);
+  const isObject = typeof value === "object" && (isBytes(value) || value instanceof UUID);
+  return isObject ? new Writer().value(value) : text("an ID", value);
+}
+
+function list(items: Buffer[]): Buffer {
+  return new Writer().list(items);
 }
 
 function header({ priority = 4, ttl }: Message): Buffer[] {
-  const lifetime = ttl === undefined ? NULL : uint(whole("ttl", ttl, 1, MAX_TTL));
-  return section(HEADER, list([DURABLE, Buffer.from([0x50, whole("priority", priority, 0, 9)]), lifetime]));
+  const level = whole("priority", priority, 0, 9);
+  const lasting = (lifetime: Buffer) => section(HEADER, list([DURABLE, Buffer.of(0x50, level), lifetime]));
+  return ttl === undefined ? HEADERS[level] ??= lasting(NULL) : lasting(uint(whole("ttl", ttl, 1, MAX_TTL)));
 }
 
 function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
   const received = message[ORIGIN]?.annotations;
   const kept = received && keptAnnotations(message);
   if (trail?.cause) kept?.delete("x-opt-oncemq-cause");
-  const items = kept ? [...kept.values()].flat() : [];
+  const items: (string | Buffer)[] = kept ? [...kept.values()].flat() : [];
   const add = (name: string, value: unknown) => {
-    if (value && !kept?.has(name)) items.push(symbol(name), writer.value(value));
+    if (value && !kept?.has(name)) items.push(symbol(name), typeof value === "string" ? value : writer.value(value));
   };
   add("x-opt-oncemq-via", trail?.via);
   add("x-opt-oncemq-inbox-id", trail?.inboxId?.startsWith(`${idOf(message)} `) && trail.inboxId);
@@ -93,7 +102,7 @@ function annotations({ message, trail }: Outgoing, writer: Writer): Buffer[] {
   add("x-opt-oncemq-datetimes", writer.hasDates || received?.["x-opt-oncemq-datetimes"]);
   add("x-opt-oncemq-decimals", received?.["x-opt-oncemq-decimals"]);
   add(JMS_TYPE, isJmsMap(message.body) && JMS_MAP); // or Qpid JMS makes an ObjectMessage of it
-  return items.length === 0 ? [] : section(ANNOTATIONS, map(items));
+  return items.length === 0 ? [] : section(ANNOTATIONS, writer.list(items, MAP));
 }
 
 /** Returns the encoded annotations of a received message that are still true of this copy. */
@@ -129,26 +138,25 @@ function isScalar(value: unknown): boolean {
   return isBytes(value) || types.isDate(value) || value instanceof UUID || value instanceof TypedNumber;
 }
 
-function properties({ message, to }: Outgoing): Buffer[] {
+function properties({ message, to }: Outgoing, writer: Writer): Buffer[] {
   const created = message.timestamp ?? new Date();
   if (!types.isDate(created)) throw new TypeError("timestamp must be a Date");
   // Message has no fields for three of these. Each stays unless the program has changed what it belongs to.
-  const [, , , , replyTo, , , encoding = NULL, , , group, sequence = NULL, replyGroup = NULL] =
-    receivedProperties(message);
-  return section(PROPERTIES, list([
+  const { 4: replyTo, 7: encoding, 10: group, 11: sequence, 12: replyGroup } = receivedProperties(message);
+  return section(PROPERTIES, writer.list([
     id(message.id ?? newId()),
     NULL, // user-id
-    string(to),
+    to,
     text("subject", message.subject),
     text("replyTo", message.replyTo),
     id(message.correlationId),
     text("contentType", message.contentType, symbol),
-    decodeValue(encoding) && hasReceivedBody(message) ? encoding : NULL,
+    encoding && decodeValue(encoding) && hasReceivedBody(message) ? encoding : NULL,
     NULL, // absolute-expiry-time, which a program could neither see nor remove
     timestamp(created),
     text("groupId", message.groupId),
-    (message.groupId ?? null) === decodeValue(group) ? sequence : NULL,
-    (message.replyTo ?? null) === decodeValue(replyTo) ? replyGroup : NULL,
+    sequence && (message.groupId ?? null) === decodeValue(group) ? sequence : NULL,
+    replyGroup && (message.replyTo ?? null) === decodeValue(replyTo) ? replyGroup : NULL,
   ]));
 }
 
@@ -160,11 +168,15 @@ function applicationProperties(message: Message, writer: Writer): Buffer[] {
   if (duplicateId !== undefined && (typeof duplicateId !== "string" || !duplicateId)) {
     throw new TypeError("duplicateId must be a string, and must not be empty");
   }
-  const all = duplicateId ? { ...properties, [DUPLICATE_ID]: duplicateId } : { ...properties };
-  for (const [name, value] of Object.entries(all)) {
-    if (!isScalar(value)) throw new TypeError(`the property ${name} is an object or array, which only a body can be`);
+  const all = { ...properties };
+  if (duplicateId) all[DUPLICATE_ID] = duplicateId;
+  const names = Object.keys(all);
+  for (const name of names) {
+    if (!isScalar(all[name])) {
+      throw new TypeError(`the property ${name} is an object or array, which only a body can be`);
+    }
   }
-  if (Object.keys(all).length === 0) return [];
+  if (names.length === 0) return [];
   return section(APPLICATION_PROPERTIES, writer.value(all, message[ORIGIN]?.sections.get(APPLICATION_PROPERTIES)));
 }
 
@@ -185,18 +197,19 @@ export function aged(stored: Buffer, ms: number): { address: string; sections: B
   const reader = new Reader(stored);
   while (!head.has(PROPERTIES)) {
     if (stored[reader.at++] !== 0) throw new RangeError("it has no properties");
-    head.set(Number(decodeValue(reader.encoded())), reader.encoded());
+    head.set(Number(reader.value()), reader.encoded());
   }
-  const fields = itemsOf(head.get(PROPERTIES));
-  const address = decodeValue(fields[TO]);
+  const address = itemAt(head.get(PROPERTIES), TO);
   if (typeof address !== "string" || !address) throw new RangeError("it has no address");
-  const header = itemsOf(head.get(HEADER));
-  const ttl = Number(decodeValue(header[TTL]));
+  const ttl = Number(itemAt(head.get(HEADER), TTL));
+  if (!(ttl > 0 || head.get(ANNOTATIONS)?.includes(DELAY, 0, "latin1"))) return { address, sections: stored };
   if (ttl > 0) {
+    const header = itemsOf(head.get(HEADER));
     header[TTL] = ttl > ms ? uint(ttl - ms) : NULL;
     head.set(HEADER, list(header));
   }
   if (ttl > 0 && ttl <= ms) { // a TTL cannot say that no time is left
+    const fields = itemsOf(head.get(PROPERTIES));
     fields[EXPIRY] = timestamp(new Date(1));
     head.set(PROPERTIES, list(Array.from(fields, (field) => field ?? NULL)));
   }
@@ -204,9 +217,8 @@ export function aged(stored: Buffer, ms: number): { address: string; sections: B
   const delay = Number(decodeValue(annotations.get(DELAY)?.[1]));
   if (delay > 0) {
     annotations.set(DELAY, [symbol(DELAY), new Writer().value(Math.max(delay - ms, 0))]);
-    head.set(ANNOTATIONS, map([...annotations.values()].flat()));
+    head.set(ANNOTATIONS, new Writer().list([...annotations.values()].flat(), MAP));
   }
-  if (!(ttl > 0 || delay > 0)) return { address, sections: stored };
   const changed = [...head].flatMap(([code, value]) => section(code, value));
   return { address, sections: Buffer.concat([...changed, stored.subarray(reader.at)]) };
 }

@@ -389,7 +389,8 @@ export class Service<Db extends string | object = string> {
 }
 
 function messageOf(value: unknown, fields?: MessageFields): Message {
-  return asMessage(ORIGIN in Object(value) ? value : jsonMessage(value), fields);
+  if (ORIGIN in Object(value)) return asMessage(value, fields);
+  return fields ? asMessage(jsonMessage(value), fields) : jsonMessage(value);
 }
 
 /** Throws RangeError unless each option is absent, or a whole number above 0. */

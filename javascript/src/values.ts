@@ -8,13 +8,15 @@ const BINARY = 0xb0;
 const STRING = 0xb1;
 const SYMBOL = 0xb3;
 const LIST = 0xd0;
-const MAP = 0xd1;
+export const MAP = 0xd1;
 const ARRAY = 0xf0;
 const WIDE = 0x10; // the bit of those codes that gives sizes 32 bits instead of 8
 const FIXED_SIZES = [0, 1, 2, 4, 8, 16]; // for the codes from 0x40, 0x50 and so on
 const NUMBER_CODES = { byte: 0x51, short: 0x61, int: 0x71, long: 0x81, float: 0x72, double: 0x82 };
 
 export const NULL: Buffer = Buffer.of(0x40);
+const MAX_SYMBOLS = 100;
+const symbols = new Map<string, Buffer>();
 
 /** A UUID, as in Go, Python and Java. */
 export class UUID {
@@ -49,7 +51,7 @@ export class TypedNumber {
 export class Writer {
   hasDates = false;
   /** All values share one buffer, because allocating costs far more than encoding. */
-  #out = Buffer.allocUnsafe(256);
+  #out = Buffer.allocUnsafe(512);
   #end = 0;
 
   /**
@@ -60,6 +62,17 @@ export class Writer {
     const start = this.#end;
     this.#write(value, received, 0);
     return this.#out.subarray(start, this.#end);
+  }
+
+  /** Returns a list, or with the code MAP a map, of strings and of values that are encoded already. */
+  list(items: (string | Buffer)[], code = LIST): Buffer {
+    const at = this.#begin(code, 8);
+    for (const item of items) {
+      if (typeof item === "string") this.#string(item);
+      else this.#append(item);
+    }
+    this.#endCompound(at, items.length);
+    return this.#out.subarray(at - 1, this.#end);
   }
 
   #write(value: unknown, received: Buffer | undefined, depth: number): void {
@@ -92,7 +105,7 @@ export class Writer {
 
   #append(encoded: Buffer): void {
     const at = this.#begin(encoded[0], encoded.length - 1);
-    this.#out.set(encoded, at - 1);
+    if (encoded.length > 1) this.#out.set(encoded, at - 1);
   }
 
   #string(text: string): void {
@@ -143,7 +156,10 @@ export class Writer {
     const { toJSON } = value as { toJSON?: unknown };
     if (!isList && typeof toJSON === "function") return this.#write(toJSON.call(value), received, depth);
     const at = this.#begin(isList ? LIST : MAP, 8);
-    const count = isList ? this.#items(value, received, depth) : this.#entries(value, received, depth);
+    this.#endCompound(at, isList ? this.#items(value, received, depth) : this.#entries(value, received, depth));
+  }
+
+  #endCompound(at: number, count: number): void {
     this.#out.writeUInt32BE(this.#end - at - 4, at);
     this.#out.writeUInt32BE(count, at + 4);
   }
@@ -188,18 +204,19 @@ export function binary(bytes: Uint8Array | ArrayBuffer): Buffer {
   return sized(BINARY, types.isUint8Array(bytes) ? bytes : new Uint8Array(bytes));
 }
 
-export function string(text: string): Buffer {
-  return new Writer().value(text);
-}
-
 function checkText(text: string): void {
   // UTF-8 would turn it into U+FFFD, and so two IDs into one.
   if (/\p{Surrogate}/u.test(text)) throw new RangeError("the message has a string with half of a surrogate pair");
 }
 
+/** The result is shared, because most messages have the same few symbols. */
 export function symbol(text: string): Buffer {
+  const known = symbols.get(text);
+  if (known) return known;
   if (/\P{ASCII}/u.test(text)) throw new RangeError(`${text} is not ASCII`);
-  return sized(SYMBOL, Buffer.from(text));
+  const encoded = sized(SYMBOL, Buffer.from(text));
+  if (symbols.size < MAX_SYMBOLS && text.length <= SHORT_TEXT) symbols.set(text, encoded);
+  return encoded;
 }
 
 export function timestamp(date: Date): Buffer {
@@ -244,19 +261,6 @@ function sized(code: number, content: Uint8Array): Buffer {
   return out;
 }
 
-export function list(items: Buffer[]): Buffer {
-  const out = Buffer.concat([Buffer.allocUnsafe(9), ...items]);
-  out[0] = LIST;
-  out.writeUInt32BE(out.length - 5, 1);
-  out.writeUInt32BE(items.length, 5);
-  return out;
-}
-
-/** items has each key followed by its value. */
-export function map(items: Buffer[]): Buffer {
-  return list(items).fill(MAP, 0, 1);
-}
-
 function pairs<T>(items: T[]): [T, T][] {
   const result: [T, T][] = [];
   for (let i = 1; i < items.length; i += 2) result.push([items[i - 1], items[i]]);
@@ -270,6 +274,14 @@ export function itemsOf(encoded?: Buffer): Buffer[] {
   const items = [];
   while (reader.at < encoded.length) items.push(reader.encoded());
   return items;
+}
+
+/** Decodes one item of a list. It returns null if there is none. */
+export function itemAt(encoded: Buffer | undefined, index: number): unknown {
+  if (!encoded || (encoded[0] | WIDE) !== LIST) return null;
+  const reader = new Reader(encoded, encoded[0] & WIDE ? 9 : 3);
+  for (let i = 0; i < index && reader.at < encoded.length; i++) reader.skip();
+  return reader.at < encoded.length ? reader.value() : null;
 }
 
 /** Returns the encoded keys and values of a map, by their decoded keys. */
@@ -293,8 +305,12 @@ export class Reader {
   /** Returns the next value without decoding it. */
   encoded(): Buffer {
     const start = this.at;
-    this.#skip(this.#code());
+    this.skip();
     return this.data.subarray(start, this.at);
+  }
+
+  skip(): void {
+    this.#skip(this.#code());
   }
 
   /** Returns whether the next value is equal to this one, mostly without decoding it. After false, read no more. */
@@ -346,7 +362,7 @@ export class Reader {
     for (;;) {
       const code = this.data.readUInt8(this.at++);
       if (code !== DESCRIBED) return code;
-      this.encoded();
+      this.skip();
     }
   }
 
