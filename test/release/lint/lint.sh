@@ -36,8 +36,15 @@ if ! git cat-file -e "$baseline^{commit}" 2>/dev/null; then
   exit 2
 fi
 
-# check runs a linter and records a failure, so that one run reports the findings of all linters.
-check() { "$@" || status=1; }
+# check runs a linter and records a failure, so that one run reports the findings of all linters. One that passes prints
+# nothing, so the end of a log has the findings.
+check() {
+  local output code=0
+  output=$("$@" 2>&1) || code=$?
+  ((code != 0)) || return 0
+  status=1
+  printf '%s\nlint: exit status %d of: %.200s\n' "$output" "$code" "$*"
+}
 
 # remembered calls the function $1 unless it has passed with the same input. The other arguments are the git pathspecs
 # of all files that its result depends on, apart from the linters' own. These linters have no cache themselves.
