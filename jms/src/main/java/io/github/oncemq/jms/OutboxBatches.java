@@ -160,8 +160,8 @@ final class OutboxBatches {
     }
 
     /**
-     * Returns a condition whose one parameter is the rows' address. If PostgreSQL last saw the table empty, a plain list
-     * can make it scan a whole index for each row. IS TRUE makes the list a hash table.
+     * Returns a condition whose one parameter is the rows' address. If PostgreSQL last saw the table empty, a plain
+     * list can make it scan a whole index for each row. IS TRUE makes the list a hash table.
      */
     private static String among(Table table, Set<Long> seqs) {
         String list = seqs.stream().map(String::valueOf).collect(Collectors.joining(","));
