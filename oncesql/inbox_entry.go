@@ -24,6 +24,7 @@ type entry struct {
 	consumer, id string
 	place        received.Place // zero if only the ID is known
 	body         string         // its hash, if there is a place
+	knownPlaceID string         // the result of placeID, which takes four hashes
 	notes        received.Notes
 	rights       rights
 	otherKey     bool           // on PostgreSQL, the primary key is not that of CreateTable
@@ -263,11 +264,12 @@ func (e *entry) placeFields() []string {
 
 // placeID has no hash of the body without an address. Such a row stands only for the message at its position.
 func (e *entry) placeID() string {
-	id := strings.Join(e.placeFields(), ".")
-	if e.place.Address == "" {
-		return id
+	if e.knownPlaceID == "" {
+		if e.knownPlaceID = strings.Join(e.placeFields(), "."); e.place.Address != "" {
+			e.knownPlaceID += "-" + e.body
+		}
 	}
-	return id + "-" + e.body
+	return e.knownPlaceID
 }
 
 func (e *entry) isAmong(ctx context.Context, q querier, places []sideRow) (bool, error) {
