@@ -160,7 +160,8 @@ func (w *worker) split(ctx context.Context, j *job, err error) (isSplit bool) {
 		smaller = [][]*Delivery{part[:half], part[half:]}
 		if !w.isSearching && namedDelay(err) == 0 && ctx.Err() == nil {
 			w.isSearching = true
-			w.report(nil, RetryLater(fmt.Errorf("a batch of %d has failed, and runs again in parts: %w", len(part), err)))
+			err = fmt.Errorf("a batch of %d has failed, and runs again in parts: %w", len(part), err)
+			w.report(nil, RetryLater(err))
 		}
 	}
 	w.waiting = slices.DeleteFunc(append(smaller, w.waiting...), isEmpty)

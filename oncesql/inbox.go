@@ -115,7 +115,8 @@ func (b *Inbox) once(ctx context.Context, db backend.Pool, all []*oncemq.Deliver
 		return received.WithScope(received.NoMessage, err)
 	}
 	if len(all) > 1 {
-		if err = b.newAttempt(t, db, all, onBegin).run(ctx, (*attempt).claimTogether, fn); !errors.Is(err, errNotAllNew) {
+		err := b.newAttempt(t, db, all, onBegin).run(ctx, (*attempt).claimTogether, fn)
+		if !errors.Is(err, errNotAllNew) {
 			return err
 		}
 	}

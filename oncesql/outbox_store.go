@@ -55,7 +55,9 @@ func (o *Outbox) store(ctx context.Context, tx querier, rows []newRow) error {
 }
 
 // insert is store after its checks. own may be nil.
-func (o *Outbox) insert(ctx context.Context, t *table, tx querier, own *sends, rows []newRow, maxBytes int) (err error) {
+func (o *Outbox) insert(
+	ctx context.Context, t *table, tx querier, own *sends, rows []newRow, maxBytes int,
+) (err error) {
 	var groups []int64
 	for _, x := range rows {
 		if x.hasGroup {

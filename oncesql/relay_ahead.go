@@ -9,8 +9,9 @@ import (
 // maxTurns is how many batches a relay sends in one lease, before blocked rows and other relays have their turn.
 const maxTurns = 4
 
-// sendBacklog sends a large batch of new rows on PostgreSQL, and the batches that follow it. While the broker stores one,
-// the database deletes it and reads the next. It returns the last batch that it has tried, and one that it has only read.
+// sendBacklog sends a large batch of new rows on PostgreSQL, and the batches that follow it. While the broker stores
+// one, the database deletes it and reads the next. It returns the last batch that it has tried, and one that it has
+// only read.
 //
 // The next batch is not "the rows after the last seq". A lower number may have committed meanwhile, and its group's
 // next row too.

@@ -45,7 +45,9 @@ func HandleBatch[Tx, V any](
 		panic("oncesql: BatchOptions.Bytes and Wait must not be negative (0 is the default)")
 	}
 	h := newHandler(s.core, address, o.HandlerOptions, fn)
-	h.batch = received.Batching{Size: cmp.Or(o.Size, defaultBatchSize), Bytes: cmp.Or(o.Bytes, batchBytes), Wait: o.Wait}
+	h.batch = received.Batching{
+		Size: cmp.Or(o.Size, defaultBatchSize), Bytes: cmp.Or(o.Bytes, batchBytes), Wait: o.Wait,
+	}
 	s.core.life.add(h)
 }
 

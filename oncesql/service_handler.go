@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -135,7 +136,30 @@ func (h *handler) consume(ctx context.Context, c *oncemq.Client) error {
 		HandlerTimeout: connectionWait + h.lifetime() + timeoutGrace, // only if the limits of run have failed
 	}
 	received.ForService(opts, h.batch)
+	h.openConnections(ctx)
 	return oncemq.ConsumeWith(ctx, c, h.address, opts, h.handle)
+}
+
+// openConnections makes the pool open one for each worker, if it can within a second. Otherwise the first messages
+// would wait for them, and their calls would come closer together than a queue's rate allows.
+func (h *handler) openConnections(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	conns := make([]backend.Conn, h.workers)
+	var opening sync.WaitGroup
+	for i := range conns {
+		opening.Go(func() {
+			if conn, err := h.service.pool.Pool().Acquire(ctx); err == nil { // a worker reports a lasting error
+				conns[i] = conn
+			}
+		})
+	}
+	opening.Wait()
+	for _, conn := range conns {
+		if conn != nil {
+			conn.Release(ctx, true)
+		}
+	}
 }
 
 func (h *handler) handle(ctx context.Context, _ *oncemq.Tx, d *oncemq.Delivery) error {

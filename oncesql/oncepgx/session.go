@@ -185,7 +185,9 @@ func (s *session) Release(ctx context.Context, _ bool) bool {
 		_ = s.conn.Close(ctx) // its socket is closed already
 		return false
 	}
-	s.conn.PgConn().CustomData()[answeredKey] = time.Now()
+	if s.hasAsked {
+		s.conn.PgConn().CustomData()[answeredKey] = time.Now()
+	}
 	s.lent.Release() // the pool closes it unless it is idle
 	return false
 }

@@ -243,6 +243,93 @@ func TestBatchesWorkWithDatabaseSQL(t *testing.T) {
 	}
 }
 
+// messageTracer gives each send the ID of the message whose span is in its context.
+type messageTracer struct{}
+
+func (x messageTracer) StartProcess(ctx context.Context, _ string, m *oncemq.Message) (context.Context, func(error)) {
+	return context.WithValue(ctx, x, fmt.Sprint(m.ID)), func(error) {}
+}
+
+func (x messageTracer) StartSend(ctx context.Context, _ string, m *oncemq.Message) (*oncemq.Message, func(error)) {
+	traced := *m
+	traced.Value = fmt.Sprint(ctx.Value(x))
+	return &traced, func(error) {}
+}
+
+func TestASendOfABatchIsInTheSpanOfItsCause(t *testing.T) {
+	s := newBatchShop(t)
+	s.goService = newGoService(t, s.b.URLs(), s.db.DSN, oncesql.ServiceOptions{Tracing: messageTracer{}})
+	s.sell("", "")
+	s.start(filling(2), func(ctx context.Context, tx pgx.Tx, _ []int) (err error) {
+		first := oncesql.CausedBy(ctx, 0)
+		for _, caused := range []context.Context{oncesql.CausedBy(ctx, 1), first, oncesql.CausedByBatch(ctx)} {
+			err = errors.Join(err, s.Send(caused, tx, "receipts", 0, nil))
+		}
+		return err
+	})
+	until("all receipts have arrived", func() bool { return s.b.depth("receipts") == 3 })
+	want(t, "their spans", fmt.Sprint(bodiesOf(s.b, "receipts")), "[sale-1 sale-0 <nil>]")
+}
+
+func TestABatchTakesAsFewRoundTripsAsOneMessage(t *testing.T) {
+	s := newBatchShop(t)
+	m, dsn := startMeter(t, s.db.DSN)
+	s.goService = newGoService(t, s.b.URLs(), dsn, oncesql.ServiceOptions{NoRelay: true})
+	s.start(filling(10), nil)
+	wantBetween(t, "a batch with one insert", leastCost(m.roundTrips.Load, 4, func() {
+		for range 10 {
+			s.b.send("sales", &oncemq.Message{ID: newName(), Value: "1"})
+		}
+		until("it is handled", func() bool { return s.b.depth("sales") == 0 })
+	}), 3, 4) // after a pause, BEGIN goes alone
+}
+
+func TestABatchOfRepeatsWaitsForTheStandby(t *testing.T) {
+	t.Parallel()
+	b, db := newBroker(t), newCutOff(t)
+	defer db.stopWaiting()
+	s := newGoService(t, b.URLs(), db.userURL, oncesql.ServiceOptions{NoCreateTables: true, NoRelay: true})
+	check(statements(must(s.DDL(oncesql.PostgreSQL))...)(t.Context(), db.owner))
+	db.grant("USAGE ON SCHEMA oncemq")
+	db.grant("ALL ON ALL TABLES IN SCHEMA oncemq")
+	must(db.owner.Exec("INSERT INTO oncemq.inbox VALUES ('shop', 'a', 1), ('shop', 'b', 1)"))
+	for _, id := range []string{"a", "b"} {
+		b.send("sales", &oncemq.Message{ID: id, Value: "1"})
+	}
+	options := filling(2)
+	options.Concurrency = 1
+	oncesql.HandleBatch(s.Service, "sales", &options, func(context.Context, pgx.Tx, []int) error { return errWork })
+	check(s.Start(b.ctx))
+	db.cancelCommit(func() bool { return b.depth("sales") == 0 })
+	s.awaitError("a batch of 2 has failed, and runs again in parts: oncesql: committing")
+	want(t, "unconfirmed messages", b.depth("sales"), 2)
+}
+
+// The relay's first delete waits, so that the late rows commit before it reads its next batch.
+func TestARelayThatReadsAheadFindsARowThatCommitsLate(t *testing.T) {
+	s := newBatchShop(t)
+	ctx, inGroup := s.b.ctx, &oncemq.Message{GroupID: "customer"}
+	check(s.place(ctx, "warm-up", 0))
+	must(s.db.Exec(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql
+		AS 'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NULL; END';
+		CREATE TRIGGER hold AFTER DELETE ON oncemq.outbox EXECUTE FUNCTION hold()`))
+	gate, late := must(s.db.Begin()), must(must(pgx.Connect(ctx, s.db.DSN)).Begin(ctx))
+	defer func() { check(late.Conn().Close(ctx)) }()
+	must(gate.Exec("SELECT pg_advisory_xact_lock(1)"))
+	check(s.Send(ctx, late, "late", 1, inGroup))
+	backlog, _ := manySends(300, false)
+	check(s.Transaction(ctx, func(ctx context.Context, tx pgx.Tx) error { return s.SendAll(ctx, tx, backlog) }))
+	check(s.Start(ctx))
+	until("the delete waits", func() bool {
+		return s.db.count("pg_stat_activity WHERE wait_event = 'advisory' AND datname = current_database()") == 1
+	})
+	check(late.Commit(ctx))
+	check(s.Transaction(ctx, func(ctx context.Context, tx pgx.Tx) error { return s.Send(ctx, tx, "late", 2, inGroup) }))
+	check(gate.Commit())
+	until("the outbox is empty", func() bool { return s.db.count("oncemq.outbox") == 0 })
+	want(t, "the group", fmt.Sprint(bodiesOf(s.b, "late")), "[1 2]")
+}
+
 func TestHandleBatchRefusesBadOptions(t *testing.T) {
 	t.Parallel()
 	s := newGoService(t, noBroker, "postgres://database.invalid/shop", oncesql.ServiceOptions{})
