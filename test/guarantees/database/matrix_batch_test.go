@@ -154,7 +154,8 @@ func doublesNoSendInAReplay(c *matrixCell) {
 		orders[i].Steps = append(orders[i].Steps, "send "+c.out()+" g", "send "+c.out()+" g")
 	}
 	c.sendAll(orders...)
-	for round, config := range []probeConfig{wholeBatches(6), {}} {
+	// One worker asks for no message ahead. A slow commit would release that, and a redelivery derives no IDs.
+	for round, config := range []probeConfig{wholeBatches(6), {Concurrency: 1}} {
 		if round > 0 {
 			must(c.db.Exec("DELETE FROM " + c.inbox()))
 			cluster.CLI(c, c.b.Nodes[0].Admin, "", "msg", "replay", c.queue, "--partial", "--yes", "--same-work")

@@ -42,6 +42,9 @@ func init() {
 		{name: "sql", database: "sqlite"},
 	} {
 		w.language, w.command, w.hasBatches = "go", command, true
+		if w.database == "mariadb" || w.database == "mysql9" {
+			w.lacks = map[string]string{"batch-deadlock": "Its batches take turns from their first send to a group."}
+		}
 		matrixWays = append(matrixWays, w)
 	}
 }

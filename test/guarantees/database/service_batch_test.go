@@ -209,6 +209,35 @@ func TestBatchesThatSendToTheSameGroupsDoNotDeadlock(t *testing.T) {
 	until("all receipts have arrived", func() bool { return s.b.depth("receipts") == 4 })
 }
 
+// Without turns, the second batch would lock its first group, and each would then wait for the other's.
+func TestBatchesTakeTurnsAtTheGroupsOfMariaDB(t *testing.T) {
+	testkit.LongOnly(t)
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "mysql")
+	s := must(oncesql.NewService("shop", b.URLs(), db.DB, &oncesql.ServiceOptions{NoRelay: true}))
+	defer func() { check(s.Stop(t.Context())) }()
+	var calls, halfWay atomic.Int64
+	oncesql.HandleBatch(s, "sales", new(filling(1)), func(ctx context.Context, tx *sql.Tx, sales []int) error {
+		calls.Add(1)
+		send := func(group int) error {
+			return s.Send(oncesql.CausedBy(ctx, 0), tx, "receipts", 0, &oncemq.Message{GroupID: fmt.Sprint(group)})
+		}
+		err := send(sales[0])
+		halfWay.Add(1)
+		until("the other has sent, or waits", func() bool {
+			const locking = "information_schema.processlist WHERE db = DATABASE() AND info LIKE 'INSERT INTO %_locks%'"
+			return halfWay.Load() >= 2 || db.count(locking+" AND time_ms > 100") > 0
+		})
+		return errors.Join(err, send(1-sales[0]))
+	})
+	for _, n := range []string{"0", "1"} {
+		b.send("sales", &oncemq.Message{ID: n, Value: n})
+	}
+	check(s.Start(b.ctx))
+	until("both are done", func() bool { return b.depth("sales") == 0 })
+	want(t, "calls", calls.Load(), 2)
+}
+
 func TestBatchesWorkWithDatabaseSQL(t *testing.T) {
 	t.Parallel()
 	b, drivers := newBroker(t), []string{"pgx", "sqlite"}
