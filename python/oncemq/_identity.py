@@ -148,6 +148,7 @@ def digest(content: str | bytes, digits: int = 32) -> str:
     return hashlib.sha256(content.encode() if isinstance(content, str) else content).hexdigest()[:digits]
 
 
+@lru_cache
 def hash_name(name: str) -> str:
     """Return the short form of an address or a queue."""
     return digest(name, 12)

@@ -1,6 +1,7 @@
 """The hash of a message's body. docs/format/sql.md defines it, and testdata/body-hashes.json has examples."""
 
 import hashlib
+import re
 
 _SIGNED = b"\x51\x54\x55\x61\x71\x81"
 _UNSIGNED = b"\x43\x44\x50\x52\x53\x60\x70\x80"
@@ -15,12 +16,17 @@ def _descriptors(code: int, name: bytes) -> tuple[bytes, bytes]:
 
 _SEQUENCE = _descriptors(0x76, b"amqp:amqp-sequence:list")
 _BODY = (*_descriptors(0x75, b"amqp:data:binary"), *_SEQUENCE, *_descriptors(0x77, b"amqp:amqp-value:*"))
+# The start of a list or a map before the body, with its size. A pattern passes over those much faster than _Values.
+_USUAL_HEAD = re.compile(rb"\0\x53[\x70-\x74](?:[\xc0\xc1](.)|[\xd0\xd1](.{4}))", re.DOTALL)
 
 
 def body_hash(sections: bytes) -> str:
     """Return the hash of the body in a message's valid sections."""
     values, digest = _Values(sections), hashlib.sha256()
     while values.at < len(sections):
+        if usual := _USUAL_HEAD.match(sections, values.at):
+            values.at = usual.end() + int.from_bytes(usual[1] or usual[2])
+            continue
         descriptor, code = values.constructor()
         content = values.content(code)
         if descriptor.startswith(_BODY):

@@ -22,6 +22,7 @@ from ._silence import Limit
 
 IDLE = 0  # libpq's PQTRANS_IDLE
 _TEXT_FORMAT = 0  # libpq's; a query with binary results can have only one statement
+_LONG = 1000  # characters of a literal
 _ESCAPES = {code: f"\\x{code:02x}" for code in range(128) if not re.match(r"[\w.]", chr(code))}
 
 
@@ -68,6 +69,8 @@ def _literal(value: str | int) -> str:
     """Escape all punctuation, because each driver takes some for placeholders."""
     if isinstance(value, int):
         return str(value)
+    if len(value) > _LONG and value.isascii():  # escaping it would take much longer
+        return f"convert_from(decode('{value.encode().hex()}', 'hex'), 'UTF8')"
     return "E'" + value.translate(_ESCAPES) + "'"
 
 

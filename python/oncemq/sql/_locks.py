@@ -66,7 +66,7 @@ def order_key(text: str) -> int:
     """Return the upper 63 bits of the text's FNV-1a hash."""
     digest = 0xCBF29CE484222325
     for byte in text.encode():
-        digest = (digest ^ byte) * 0x100000001B3 % 2**64
+        digest = (digest ^ byte) * 0x100000001B3 & 0xFFFFFFFFFFFFFFFF
     return digest >> 1
 
 

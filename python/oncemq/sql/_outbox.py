@@ -226,9 +226,10 @@ async def _make_row(
     message = with_lineage(message, own_id)
     if not own_id:
         message = await identify_after_record(database.db, database, address, given) or message
-        message = replace(message, _invented_id=message.duplicate_id)
+        message._invented_id = message.duplicate_id  # with another ID, it is a copy already
     if cause := cause_in(database.db):
-        message = replace(message, _cause=cause)
+        message = replace(message) if message is given else message
+        message._cause = cause
     sections = encode(address, message)
     if part:
         await replace_rivals(database, part)

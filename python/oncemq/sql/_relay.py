@@ -25,7 +25,7 @@ from ._relay_turn import Turn
 from ._replica import has_replica
 from ._silence import SILENCE
 
-_REST = 4  # how many times as long as an unsuccessful retry took the relay then keeps to other rows
+_REST = 4  # how many times as long as an unsuccessful retry or a small batch took the relay waits with the next
 _GATHER = 0.05  # the most seconds for which a relay under load waits for a larger batch
 _REPORT_WAIT = 5.0  # seconds
 _READ_COMMITTED = Statement("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", [])
@@ -130,6 +130,10 @@ class Relay:
             await self._client.report_blocked(report, _REPORT_WAIT)
         locks = self._expects_rows or time.monotonic() >= self._floor.due_at
         rows = await self._move_new_rows() if locks else []
+        has_more = bool(self._confirmed) or not self._wakes.empty()
+        if rows and has_more and not self._flowing and time.monotonic() < self._retry_at:  # a poll could tell no more
+            self._expects_rows = True
+            return 0
         async with self._connections.use(SILENCE) as database:
             has_work, address = await poll(database, self._table, self._floor.seq, self._retried)
         self._expects_rows = has_work and bool(rows or not locks)  # a read-only MySQL server may always have work
@@ -159,7 +163,7 @@ class Relay:
         rows = rows or await self._move(Selection())  # another relay may have sent those
         self._report(rows)
         if 1 < len(rows) < SMALL_BATCH and not self._wakes.empty():
-            await self._client.pool.waiter.sleep(min(2 * (time.monotonic() - began), _GATHER), Deadline(None))
+            await self._client.pool.waiter.sleep(min(_REST * (time.monotonic() - began), _GATHER), Deadline(None))
         return rows
 
     async def _continue_round(self, address: str) -> None:
