@@ -18,6 +18,7 @@ from .._source import Source
 from .._waiting import blocking
 from ._classify import may_concern_one_row
 from ._connections import Connections
+from ._database import Dialect
 from ._service_guard import Guard, guarded, latest
 from ._service_work import Handler
 from ._silence import SILENCE
@@ -45,7 +46,7 @@ class Consumer:
         self._is_stopped = is_stopped
         self._report = report
         self._after_work = after_work
-        self._warm: list[bool] = []  # an item for each worker that is ready; append is a single step for threads
+        self._warm: set[object] = set()  # an item for each worker that is ready; add is a single step for threads
         pool = handler.pool
         self._borrow = partial(Connections(pool.connect, pool.awaited).use, max(handler.timeout, SILENCE))
 
@@ -62,14 +63,20 @@ class Consumer:
 
     async def work(self) -> None:
         """Be one worker. What its first call needs comes first, or calls under a rate limit would start in a bunch."""
-        by = Deadline(_WARM_UP)
+        handler, by = self._handler, Deadline(_WARM_UP / 2)
+
+        async def await_others() -> None:
+            self._warm.add(by)
+            while len(self._warm) < self._count and not by.passed():
+                await self._client.pool.waiter.sleep(0.005, by)
+
         with contextlib.suppress(Exception):  # that call reports the cause, if it lasts
-            async with guarded(self._handler.pool, _WARM_UP) as guard:
-                await self._handler.inbox._table.run(guard.database, "SELECT 1 FROM {table} WHERE 1 = 0")
-            prepare_reading(None if self._handler.wants_message() else self._handler.kind)
-        self._warm.append(True)
-        while len(self._warm) < self._count and not by.passed():  # the others would delay its first calls
-            await self._client.pool.waiter.sleep(0.005, by)
+            prepare_reading(None if handler.wants_message() else handler.kind)
+            async with guarded(handler.pool, _WARM_UP) as guard:
+                await handler.inbox._table.run(guard.database, "SELECT 1 FROM {table} WHERE 1 = 0")
+                if handler.pool.dialect is not Dialect.SQLITE:  # where another may wait for this transaction
+                    await await_others()  # or they could all use one connection in turn
+        await await_others()
         await self._group.work()
 
     async def _handle(self, tx: Any, message: Message) -> None:
@@ -111,3 +118,6 @@ class Consumer:
             call.has_timed_out = any(each.has_passed for each in guards)
             call.met_outage = not guards and is_blameless(error) and not may_concern_one_row(error)
             raise
+        finally:
+            for each in guards:  # a cycle of references would keep the messages until a garbage collection
+                each.when_ignored = None

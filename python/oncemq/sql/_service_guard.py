@@ -121,8 +121,8 @@ class Guard(Limit):
         if self.has_passed and self.is_running and self.database.dialect is Dialect.SQLITE:
             with contextlib.suppress(RuntimeError):  # the event loop is closed
                 self._soon(self._pool.spawn if self._loop else block, self._end_in_sqlite)
-        if self._loop and self.when_ignored and time.monotonic() > self._end + _BLOCKED_AFTER:
-            threading.Thread(target=self.when_ignored, name="oncemq-sql-overrun", daemon=True).start()
+        if self._loop and (notify := self.when_ignored) and time.monotonic() > self._end + _BLOCKED_AFTER:
+            threading.Thread(target=notify, name="oncemq-sql-overrun", daemon=True).start()
             self.when_ignored = None
 
     def cut(self) -> None:

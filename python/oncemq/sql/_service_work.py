@@ -173,8 +173,11 @@ class Handler(NamedTuple):
         spans = self.outbox._tracing.processing_all(self.address, [each.message for each in attempt.todo])
         with spans as resume, ids_for("", None, lacks_cause=lambda: guard.is_running):
             guard.batch = BatchSends(attempt, resume)
-            result = await self._call(db, values)
-            await guard.batch.store(self.outbox, adapt(db, self.pool.awaited))
+            try:
+                result = await self._call(db, values)
+                await guard.batch.store(self.outbox, adapt(db, self.pool.awaited))
+            finally:
+                guard.batch = None  # a cycle of references would keep the messages until a garbage collection
         return result
 
 

@@ -6,6 +6,7 @@ import itertools
 import json
 import threading
 import time
+import tracemalloc
 
 import django.db.transaction
 import oncemq.sql
@@ -376,3 +377,30 @@ def test_other_databases_take_batches_with_a_fixed_number_of_statements(site, cl
     assert site.done() == list(range(50)) and len(site.ask("SELECT seq FROM oncemq_outbox")) == 50
     assert site.ask("SELECT count(*) FROM oncemq_inbox WHERE handled_at < 1e15") == [100]
     assert sum("oncemq_inbox" in each for each in statements[counts[0] : counts[1]]) == 3
+
+
+@on("url", long=["async-url"])
+async def test_a_backlog_of_large_messages_takes_the_memory_of_a_few_batches(shop):
+    size, count, max_bytes = 1 << 20, 60, 4 << 20
+    till = Till(shop)
+    till.handle(lambda db, sales: None)
+    for n in range(count):
+        till.fill([oncemq.Message(json.dumps({"n": n, "padding": "x" * size}))])
+    tracemalloc.start()
+    try:
+        await till.drain()
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert till.booked() == list(range(count)) and peak < 10 * max_bytes
+
+
+@on("url async-url", long=["url"])
+async def test_workers_open_their_connections_before_they_take_messages(shop):
+    till = Till(shop, concurrency=4)
+    till.handle(lambda db, sales: None)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("oncemq.sql._service_call._WARM_UP", PATIENCE)
+        async with entered(till.service):
+            await shop.until(lambda: till.service._attached)
+            assert shop.count("pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()") >= 4
