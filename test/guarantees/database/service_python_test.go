@@ -37,7 +37,8 @@ func TestPythonGuidesProgramsRunInTheirServers(t *testing.T) {
 	must(db.Exec("CREATE TABLE orders (id TEXT PRIMARY KEY); CREATE TABLE bills (id TEXT, cents INT)"))
 	check(os.CopyFS(dir, os.DirFS("testdata/django")))
 	blocks := must(manual.Read("../../..", "docs/clients/python-databases.md")).In("python")
-	for i, name := range []string{"billing.py", "api.py", "shop/views.py", "gunicorn.conf.py", "test_bill.py"} {
+	names := []string{"billing.py", "totals.py", "api.py", "shop/views.py", "gunicorn.conf.py", "test_bill.py"}
+	for i, name := range names {
 		check(os.WriteFile(filepath.Join(dir, name), []byte(blocks[i].Code), 0o600))
 	}
 	env := append(cluster.Python(t).Env, "BROKER_URL="+b.URLs(), "DATABASE_URL="+db.DSN)
@@ -81,6 +82,14 @@ func TestPythonGuidesProgramsRunInTheirServers(t *testing.T) {
 	stop(billing, "")
 	want(t, "bills", db.count("bills"), orders)
 	runPython(t, env, "-m", "pytest", dir+"/test_bill.py")
+
+	must(db.Exec("CREATE TABLE sales (shop TEXT, cents INT)"))
+	b.sendJSON("sales", `{"shop": "a", "cents": 5}`)
+	b.sendJSON("sales", `{"shop": "b", "cents": 500000}`)
+	totals := startProgram(t, env, dir+"/totals.py")
+	until("the large sale is sent on", func() bool { return b.depth("sales") == 0 && b.depth("reviews") == 1 })
+	stop(totals, "")
+	want(t, "sales", db.count("sales"), 2)
 }
 
 func TestPythonServiceConfirmsNoReadThatTheStandbyLacks(t *testing.T) {
