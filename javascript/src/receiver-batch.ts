@@ -52,7 +52,7 @@ export class BatchReceiver extends Receiver {
   #request?: Request;
   #drained?: Promise<void>;
   #isDraining = false;
-  /** When the waiting messages go back, so that another worker can have them. */
+  /** When the waiting messages go back at the latest, because of their queue's settle-timeout. */
   #returnAt = 0;
   #timer?: NodeJS.Timeout;
 
@@ -93,8 +93,9 @@ export class BatchReceiver extends Receiver {
     if (this.connection.ended.passed) throw this.connection.ended.reason;
     if (deadline.passed) return undefined;
     const [first, ...others] = this.#cut();
-    if (this.#waiting.length > 0) {
-      this.#timer = setTimeout(() => this.#release(() => true), Math.max(this.#returnAt - performance.now(), 0));
+    if (this.#waiting.length > 0) { // behind a slow part they go back, so that another worker can have them
+      const ms = Math.min(AHEAD_MS, this.#returnAt - performance.now());
+      this.#timer = setTimeout(() => this.#release(() => true), Math.max(ms, 0));
     }
     return first && { ...first, others };
   }
@@ -110,7 +111,7 @@ export class BatchReceiver extends Receiver {
       });
     }
     if (!deadline.passed) await this.#endRequest();
-    this.#returnAt = performance.now() + Math.min(AHEAD_MS, patience);
+    this.#returnAt = performance.now() + patience;
   }
 
   /** Takes what is ready. It waits for the end of a drain, which would otherwise cancel the next request. */
