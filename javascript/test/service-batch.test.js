@@ -256,18 +256,19 @@ test("a part that hangs holds up neither the finished parts nor the waiting ones
 });
 
 test("a send has the ID, the cause and the lineage that a single handler gives it", async (t) => {
-  const { service, name, client, admin, fill, settled, another, count } = await setUpBatches(t, { relay: false });
+  const { service, name, client, admin, fill, settled, another, count, errors } =
+    await setUpBatches(t, { relay: false });
   await cli("queue", "create", name, "history=1h");
   await fill("a1 b1");
   service.handleBatch(name, async (tx, values) => {
     for (const cause of [1, 0, 0]) await service.send(tx, "out", values[cause], { cause });
     await service.send(tx, "out", "all", { cause: "batch" });
-  });
+  }, { concurrency: 1 }); // two workers could get one message each
   const taken = async () => (await admin.query("DELETE FROM oncemq.outbox RETURNING message")).rows
     .map(({ message }) => message.toString("latin1").match(/work:[\w:.]+|\b[0-9a-f]{16} q\w{8}|[0-9a-f]{32}/g)
       ?.join().replace(/:\d{13}:/, ":")).sort();
   await service.start();
-  await settled();
+  assert.deepEqual([await settled(), errors], ["", []]);
   await service.stop();
   const ofBatch = await taken();
   await admin.query("TRUNCATE oncemq.inbox");

@@ -15,7 +15,8 @@ func init() {
 		}
 		matrixWays = append(matrixWays, matrixWay{
 			language: "node", name: name, database: "postgres", isURL: name == "url", isFast: name == "url",
-			command: func(t *testing.T, argument string) *exec.Cmd { return node(t, "matrix_service.js", argument) },
+			hasBatches: true,
+			command:    func(t *testing.T, argument string) *exec.Cmd { return node(t, "matrix_service.js", argument) },
 		})
 	}
 }
