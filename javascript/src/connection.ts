@@ -141,7 +141,7 @@ export class Connection {
 
   /** Subscribes, and returns the headers of the RECEIPT. */
   subscribe(
-    address: string, headers: StompHeaders, onMessage: (headers: StompHeaders, body: Buffer) => void,
+    address: string, headers: StompHeaders & { id: string }, onMessage: (headers: StompHeaders, body: Buffer) => void,
   ): Promise<StompHeaders> {
     this.#subscribers.set(headers.id, onMessage);
     return this.request((receipt) => this.stomp.subscribe(address, () => {}, { ...headers, receipt }));

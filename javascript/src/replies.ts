@@ -42,7 +42,7 @@ export class Replies {
   }
 
   async #open(connection: Connection): Promise<ReplyQueue> {
-    const { destination } = await connection.subscribe("/temp-queue/replies", {}, (headers, body) => {
+    const { destination } = await connection.subscribe("/temp-queue/replies", { id: "replies" }, (headers, body) => {
       try {
         const reply = decode(headers, body, destination);
         this.waiting.get(reply.correlationId)?.(reply);
