@@ -217,7 +217,7 @@ async def test_a_cancellation_during_begin_costs_only_its_own_connection(shop):
 
 
 @on("url", long=["async-url"])
-async def test_in_a_backlog_only_a_turn_that_commits_confirms_the_next(shop):
+async def test_in_a_backlog_only_a_commit_that_reaches_the_standby_confirms_the_next_turn(shop):
     service, queue = shop.service(), shop.queue("sales")
     confirmations, real_confirm = [], _relay.confirm
 
@@ -225,15 +225,17 @@ async def test_in_a_backlog_only_a_turn_that_commits_confirms_the_next(shop):
         confirmations.append(shop.cluster.depth(queue))
         await real_confirm(*arguments)
 
+    @contextlib.contextmanager
+    def confirmed_commit(driver):
+        yield
+        if not shop.errors and shop.cluster.depth(queue):
+            raise oncemq.RetryLater("the first delete is committed, but its wait for the standby was cancelled")
+
     async with entered(service.transaction()) as db:
         await done(service.send_all(db, [(queue, n) for n in range(2 * _relay.BATCH_ROWS + 1)]))
-    shop.own.execute("""CREATE SEQUENCE deletes;
-        CREATE FUNCTION fail_once() RETURNS trigger LANGUAGE plpgsql
-            AS $$ BEGIN PERFORM 1 / (nextval('deletes') - 1); RETURN NULL; END $$;
-        CREATE CONSTRAINT TRIGGER fail_once AFTER DELETE ON oncemq.outbox INITIALLY DEFERRED
-            FOR EACH ROW EXECUTE FUNCTION fail_once()""")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(_relay, "confirm", confirm)
+        patch.setattr("oncemq.sql._connections.confirmed_commit", confirmed_commit)
         patch.setattr(_relay_turn, "_LOCK", _relay_turn._LOCK.replace("<> '' AS has_standby", "= '' AS has_standby"))
         async with entered(service):
             await shop.until(lambda: not shop.count("oncemq.outbox"))
