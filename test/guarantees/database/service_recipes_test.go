@@ -76,13 +76,43 @@ func handleRefunds(service *oncesql.Service[pgx.Tx]) {
 	})
 }
 
+// newBackfill is its recipe for a second outbox.
+func newBackfill(brokerURL, databaseURL string) *oncesql.Service[pgx.Tx] {
+	options := &oncesql.ServiceOptions{OutboxTable: "oncemq.backfill_outbox"}
+	backfill, err := oncepgx.NewService("backfill", brokerURL, databaseURL, options)
+	return must(backfill, err)
+}
+
+// handleSales is the manual's batch handler.
+func handleSales(service *oncesql.Service[pgx.Tx]) {
+	type Sale struct {
+		Shop  string `json:"shop"`
+		Cents int64  `json:"cents"`
+	}
+	oncesql.HandleBatch(service, "sales", nil, func(ctx context.Context, tx pgx.Tx, sales []Sale) error {
+		const insert = "INSERT INTO sales SELECT * FROM json_populate_recordset(NULL::sales, $1)"
+		if _, err := tx.Exec(ctx, insert, sales); err != nil {
+			return err
+		}
+		for i, sale := range sales {
+			if sale.Cents > 100_000 {
+				if err := service.Send(oncesql.CausedBy(ctx, i), tx, "reviews", sale, nil); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
 func recipesPage() manual.Page { return must(manual.Read("../../..", "docs/messaging/recipes.md")) }
 
 func TestThisFileHasTheRecipesOfTheManual(t *testing.T) {
 	t.Parallel()
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	source := words(string(must(os.ReadFile("service_recipes_test.go"))))
-	for _, recipe := range recipesPage().In("go") {
+	batches := must(manual.Read("../../..", "docs/messaging/batches.md"))
+	for _, recipe := range append(recipesPage().In("go"), batches.In("go")...) {
 		want(t, fmt.Sprint("it has the recipe in line ", recipe.Line), strings.Contains(source, words(recipe.Code)), true)
 	}
 }
@@ -117,6 +147,40 @@ func TestRunClosesOnceAfterAllItsParts(t *testing.T) {
 	until("all is sent", func() bool { return b.depth("payouts")+db.count("oncemq.outbox") == 0 })
 	want(t, "announcements", b.depth("runs.closed"), 3)
 	want(t, "open runs", db.count("runs WHERE open <> 0"), 0)
+}
+
+func TestBatchOfTheManualStoresAllSalesButTheInvalidOne(t *testing.T) {
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "pgx")
+	must(db.Exec("CREATE TABLE sales (shop TEXT, cents BIGINT CHECK (cents > 0))"))
+	for _, cents := range []int{1, 200_000, 3, 4, 300_000, -6, 7, 8} {
+		b.sendJSON("sales", fmt.Sprintf(`{"shop": "north", "cents": %d}`, cents))
+	}
+	s := newGoService(t, b.URLs(), db.DSN, oncesql.ServiceOptions{})
+	handleSales(s.Service)
+	check(s.Start(b.ctx))
+	until("all but one are handled", func() bool { return b.depth("sales") == 1 && db.count("oncemq.outbox") == 0 })
+	want(t, "sales", db.count("sales"), 7)
+	want(t, "reviews", b.depth("reviews"), 2)
+}
+
+func TestBackfillWithItsOwnOutboxDelaysNoOtherSend(t *testing.T) {
+	t.Parallel()
+	b, db := newBroker(t), newDatabase(t, "pgx")
+	shop, backfill := newGoService(t, b.URLs(), db.DSN, oncesql.ServiceOptions{}), newBackfill(b.URLs(), db.DSN)
+	send := func(s *oncesql.Service[pgx.Tx], address string) {
+		check(s.Transaction(b.ctx, func(ctx context.Context, tx pgx.Tx) error {
+			return s.Send(ctx, tx, address, 1, nil)
+		}))
+	}
+	check(shop.Start(b.ctx))
+	send(backfill, "index") // its relay has not started
+	send(shop.Service, "orders")
+	until("the order is sent", func() bool { return b.depth("orders") == 1 })
+	want(t, "rows of the backfill that wait", db.count("oncemq.backfill_outbox"), 1)
+	check(backfill.Start(b.ctx))
+	until("the backfill is sent", func() bool { return b.depth("index") == 1 })
+	check(backfill.Stop(b.ctx))
 }
 
 func TestReaderOfTwoSchemasBooksBothAndRejectsAThird(t *testing.T) {
