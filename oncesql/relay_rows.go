@@ -135,7 +135,8 @@ func (t *table) readBatch(ctx context.Context, q querier, s selection) (batch []
 		return batch, isFull, err
 	}
 	isRead := func(x *row) bool { return unread[x.seq] == nil }
-	read := t.withSeqs("SELECT seq, message FROM {table} {by seq} WHERE ", s, slices.DeleteFunc(slices.Clone(batch), isRead))
+	missing := slices.DeleteFunc(slices.Clone(batch), isRead)
+	read := t.withSeqs("SELECT seq, message FROM {table} {by seq} WHERE ", s, missing)
 	messages, err := queryAll(ctx, q, func(x *row) []any { return []any{&x.seq, &x.encoded} }, read.Text, read.Args...)
 	for _, m := range messages {
 		unread[m.seq].encoded = m.encoded
