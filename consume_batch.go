@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -129,17 +130,32 @@ func (w *worker) awaitEarlier(ctx context.Context, d *Delivery) {
 	}
 }
 
-// isStale reports whether the waiting parts must go back. They could overtake a message that is lost, and the queue's
-// settle-timeout would count a failure.
+// isStale reports whether the waiting parts must go back, because they are old or could overtake a lost message.
 func (w *worker) isStale() (isStale bool) {
 	w.c.d.do(func() {
 		for _, part := range w.waiting {
 			isStale = isStale || slices.ContainsFunc(part, func(d *Delivery) bool { return !d.inner.Unsettled() })
 		}
-		limit, _ := w.receiver.inner.SettleTimeout()
-		isStale = isStale || limit > 0 && time.Since(w.waiting[0][0].inner.Arrived) > limit/2
 	})
-	return isStale
+	return isStale || w.isOld(w.waiting[0][0])
+}
+
+// isOld reports whether d has used up half of the queue's settle-timeout, whose end would count a failure.
+func (w *worker) isOld(d *Delivery) bool {
+	var limit time.Duration
+	w.c.d.do(func() { limit, _ = w.receiver.inner.SettleTimeout() })
+	return limit > 0 && time.Since(d.inner.Arrived) > limit/2
+}
+
+// endLongSearch returns the error of a job, changed so that its messages come again alone if they are too old to be
+// split. If they were simply released, the search would begin again, for ever.
+func (w *worker) endLongSearch(j *job, err error) error {
+	scope, _ := received.ScopeOf(err)
+	if err == nil || len(j.part) == 1 || scope != received.Unknown || received.IsMistake(err) || !w.isOld(j.d) {
+		return err
+	}
+	text := "oncemq: the queue's settle-timeout leaves no time to split a batch that has failed: " + err.Error()
+	return RetryLater(received.WithScope(received.EachMessage, errors.New(text)))
 }
 
 // split replaces a job that has failed with err by smaller parts, unless it is clear what becomes of its messages.

@@ -231,7 +231,7 @@ func (w *worker) process(ctx context.Context, part []*Delivery, isStalled bool) 
 	if isStalled {
 		err = Reject(fmt.Errorf("oncemq: the caller reads no replies: %s stays full", d.replyTo))
 	} else {
-		err = w.handle(ctx, j)
+		err = w.endLongSearch(j, w.handle(ctx, j))
 	}
 	if err != nil && w.split(ctx, j, err) {
 		return nil

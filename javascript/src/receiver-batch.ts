@@ -85,9 +85,15 @@ export class BatchReceiver extends Receiver {
     this.#release(() => true);
   }
 
+  /** Whether the batch and its wait may have used half of the queue's settle-timeout. */
+  get isOld(): boolean {
+    return performance.now() > this.#returnAt;
+  }
+
   /** Returns the first message of the next part, which has the others. It throws if the connection has ended. */
   override async next(deadline: Deadline): Promise<Delivery | undefined> {
     clearTimeout(this.#timer);
+    if (this.isOld && !this.#request) this.#release(() => true);
     this.ask();
     if (this.#request) await this.#gather(this.#request, deadline);
     if (this.connection.ended.passed) throw this.connection.ended.reason;

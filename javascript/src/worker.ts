@@ -204,7 +204,11 @@ export class Worker {
     clearTimeout(timer);
     if (retracted || this.#earlier) await Promise.all([retracted, this.#earlier]);
     const mustSplit = others.length > 0 && tx.fault === "message" && !(failure instanceof BadHandler);
-    if (failure && mustSplit && receiver instanceof BatchReceiver) return this.#split(receiver, failure);
+    if (failure && mustSplit && receiver instanceof BatchReceiver) {
+      if (!receiver.isOld) return this.#split(receiver, failure);
+      tx.fault = "time"; // its halves would be released, and the search would begin again, for ever
+      failure = new RetryLater(`the queue's settle-timeout leaves no time to split its batch: ${describe(failure)}`);
+    }
     if (failure) await tx.abort(failure);
     if (failure instanceof BadHandler) throw failure;
     if (failure && failure !== tx.reported) this.#report(failure);

@@ -26,7 +26,7 @@ from ._worker import Bind, Stopping, Worker
 
 _REASON = re.compile(b"x-opt-oncemq-(?:retry-reason|last-error)")  # annotations of a message that went back
 _MOST = 1000  # messages
-_SLOW = 1.0  # seconds for which messages may wait behind a running part
+_SLOW = 2.0  # seconds for which messages may wait behind a running part
 _LONGEST_PAUSE = 2.0  # seconds between two batches that find the database unusable
 
 
@@ -87,6 +87,10 @@ class BatchWorker(Worker):
         self._part: list[_Held] = []  # the one that has begun last
         self._latest: Call | None = None  # its call
         self._outages = 0  # in a row
+        self._old_at = math.inf  # when the batch and its wait may have used half of the queue's settle-timeout
+
+    def _is_old(self) -> bool:
+        return time.monotonic() > self._old_at
 
     async def _receive(self, job: Job) -> tuple[TransactionState, Message | None]:
         self._part, self._latest = [], None  # an idle worker keeps no messages in memory
@@ -103,6 +107,8 @@ class BatchWorker(Worker):
         first_by = Deadline(patience, lambda: self._stopping() or job.interrupted())
 
         async def refill(connection: Connection) -> None:
+            if self._parts and self._is_old():
+                self._release(session)
             if self._parts and connection.holds([self._parts[0][0].received]):
                 return connection.check()
             self._parts.clear()
@@ -115,6 +121,8 @@ class BatchWorker(Worker):
                     connection.give_back([each for each, _ in arrivals[len(batch) :]], None)  # its group is unknown
                     break
                 batch.append(_Held(*arrival, message, message.group_id or None, _is_suspect(message, arrival[1])))
+            if batch:
+                self._old_at = batch[0].received.arrived + batch[0].received.settle_timeout / 4
             self._cut(batch)
 
         await session.run(refill, deadline)
@@ -158,7 +166,7 @@ class BatchWorker(Worker):
 
     def _watch(self, session: Session) -> None:
         """Also return the parts that wait behind a slow one."""
-        if (call := self._call) and self._parts and time.monotonic() > call.subject.arrived + _SLOW:
+        if (call := self._call) and self._parts and time.monotonic() > min(call.subject.arrived + _SLOW, self._old_at):
             self._release(session)
         super()._watch(session)
 
@@ -174,7 +182,8 @@ class BatchWorker(Worker):
         assert call
         if len(self._part) == 1 and not call.met_outage:
             return await super()._abort(tx, error)
-        end = self._return_all if call.met_outage or call.has_timed_out else self._halve
+        # The halves of an old part would be released, and the search would begin again, for ever.
+        end = self._return_all if call.met_outage or call.has_timed_out or self._is_old() else self._halve
         await self._borrowed.run(lambda job: end(job, call, error))
         return error
 

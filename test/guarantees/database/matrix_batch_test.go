@@ -22,6 +22,7 @@ func init() {
 		{name: "bytes", play: endsABatchAtItsBytes, lack: needsNoOtherPool},
 		{name: "deadlock", play: sendsToTheSameGroupsAsAnother, lack: needsServer},
 		{name: "limit", play: runsAloneAfterTheLimit, lack: needsServer},
+		{name: "settle-timeout", play: endsASearchBeforeTheSettleTimeout, lack: needsPostgres},
 		{name: "crash", play: runsAloneAfterACrash, lack: needsNoOtherPool},
 		{name: "outage", play: countsNoFailureInAnOutage, lack: needsServer},
 		{name: "stop", play: func(c *matrixCell) { c.stopInABacklog(probeConfig{Batch: 10}) }},
@@ -94,6 +95,16 @@ func failsBadMessagesAlone(c *matrixCell) {
 	c.awaitRelayed(21)
 }
 
+// The seven calls that would find the bad message take longer than the settle-timeout.
+func endsASearchBeforeTheSettleTimeout(c *matrixCell) {
+	c.b.setPolicy(c.queue, map[string]any{"max-failures": 1, "settle-timeout": 6000})
+	orders := ordersOf(128, 128, addsRow)
+	orders[1].Steps = []string{"sql SELECT pg_sleep(1)", "fail"}
+	c.sendAll(orders...)
+	c.startProbe(probeConfig{Batch: 128, BatchWait: 1, Concurrency: 1})
+	c.awaitEnd(127, 1)
+}
+
 // numbered returns orders that add the rows from first to before end. Their IDs and customers follow from the numbers.
 func numbered(first, end, customers int) (orders []order) {
 	for n := first; n < end; n++ {
@@ -119,7 +130,8 @@ func holdsOnlyTheGroupsThatWait(c *matrixCell) {
 	orders := numbered(0, 30, 3)
 	orders[6].Steps = append(orders[6].Steps, "sql SELECT gift FROM done")
 	orders[4].Steps = append(orders[4].Steps, "later")
-	orders[4].Later = orders[4].Steps[:1]
+	// It goes back untried if an earlier part is slow, so its second attempt must wait too.
+	orders[4].Later = []string{orders[4].Steps[0], "sql SELECT gift FROM done"}
 	c.sendAll(orders...)
 	c.startProbe(probeConfig{Batch: 8, Concurrency: 1})
 	c.await("the third customer is served", func() bool { return c.db.count("done WHERE n % 3 = 2") == 10 })
