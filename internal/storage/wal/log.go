@@ -98,6 +98,7 @@ type Log struct {
 	vote      [8]byte   // scratch space for encoding a hard state
 	zeroing   bool      // Prepare has started writing zeros ahead of the appends, and has not reached highAhead
 	avgAppend int64     // moving average of the size of an append, in bytes
+	newBlocks blockCost
 	lowSpace  atomic.Bool
 	idle      atomic.Bool
 	failed    atomic.Pointer[error] // the first ErrDisk, which all later writes return
@@ -297,14 +298,18 @@ func (l *Log) write(seg *segment, a Append, state HardState) (*segment, error) {
 	return seg, nil
 }
 
-// sync syncs a segment's data, and reports the wait to LogOptions.Synced.
+// sync syncs the batch at a segment's end, and reports the wait to LogOptions.Synced.
 func (l *Log) sync(seg *segment) error {
 	if l.opts.Synced == nil {
 		return seg.file.SyncData()
 	}
 	began := time.Now()
 	err := seg.file.SyncData()
-	l.opts.Synced(time.Since(began))
+	took := time.Since(began)
+	l.opts.Synced(took)
+	if seg.end >= seg.zeroed {
+		l.newBlocks.note(seg.seq, took)
+	}
 	return err
 }
 

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"errors"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 )
@@ -18,6 +19,9 @@ const (
 	hugeAppend = 200 << 10
 	// maxLag is how many bytes it may fall behind. A disk that is slower than that has no bandwidth to spare.
 	maxLag = 16 << 20
+	// quickSync is the time within which a sync of new blocks shows that they are cheap, as on a local disk. The zeros
+	// for large appends would then cost more CPU time than they save in waiting. A cloud volume needs about 3 ms.
+	quickSync = 750 * time.Microsecond
 )
 
 // Prepare fills the active segment between the appends, if PrepareNext has not done so. It starts when fewer than
@@ -34,6 +38,17 @@ const (
 // zeros supplies the padding that fills the last block of a batch, and the zeros that are written ahead.
 var zeros [zeroStep]byte
 
+// blockCost is what the syncs of appends without zeros have shown, in the last segment that had such appends.
+type blockCost struct {
+	segment uint64
+	// areCheap is set if one of them was quick. The others may have waited for the CPU, or for other files.
+	areCheap bool
+}
+
+func (c *blockCost) note(segment uint64, took time.Duration) {
+	*c = blockCost{segment, took < quickSync || (segment == c.segment && c.areCheap)}
+}
+
 // NextDue returns a channel that receives a value when PrepareNext may have work.
 func (l *Log) NextDue() <-chan struct{} { return l.nextDue }
 
@@ -42,7 +57,7 @@ func (l *Log) NextDue() <-chan struct{} { return l.nextDue }
 // and are complete shortly before they are needed.
 func (l *Log) paceNext(active *segment) {
 	goal := max(0, active.end-active.size/8) * 5 / 4
-	if l.opts.NoSync || l.avgAppend >= hugeAppend {
+	if l.opts.NoSync || l.avgAppend >= hugeAppend || (l.avgAppend >= largeAppend && l.newBlocks.areCheap) {
 		goal = 0
 	}
 	steps := (goal + nextStep - 1) / nextStep

@@ -7,10 +7,12 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/oncemq/oncemq/internal/storage"
 	"github.com/oncemq/oncemq/internal/storage/fsys"
 	"github.com/oncemq/oncemq/internal/storage/wal"
+	"github.com/oncemq/oncemq/internal/testing/bubble"
 	"github.com/oncemq/oncemq/internal/testing/dirtest"
 	"github.com/oncemq/oncemq/internal/testing/testdisk"
 	"github.com/oncemq/oncemq/internal/testing/testkit"
@@ -29,12 +31,17 @@ type preparedLog struct {
 	written atomic.Int64
 	// onSync, if set, decides the result of each sync of the second segment.
 	onSync func() error
+	// syncTime is how long a sync takes on the fake clock of a bubble.
+	syncTime time.Duration
 }
 
 func newPreparedLog(t *testing.T, opts wal.LogOptions) *preparedLog {
 	l := &preparedLog{t: t}
 	l.disk = testdisk.FaultFS(testdisk.NewCrashDisk(), func(name string, bytes int) testdisk.Fault {
 		l.written.Add(int64(bytes))
+		if bytes == 0 {
+			time.Sleep(l.syncTime)
+		}
 		if bytes == 0 && l.onSync != nil && path.Base(name) == wal.SegmentName(2) {
 			return testdisk.Fault{Err: l.onSync()}
 		}
@@ -131,6 +138,29 @@ func TestNextSegmentIsNotPreparedWhereThatDoesNotPay(t *testing.T) {
 		if names, err := l.disk.List(l.Path()); zeros > 0 || len(names) != 1 {
 			t.Errorf("%s: %d bytes of zeros, and the files %v: %v", name, zeros, names, err)
 		}
+	}
+}
+
+func TestLargeAppendsGetZerosOnlyWhereNewBlocksAreSlow(t *testing.T) {
+	for _, c := range []struct {
+		sync      time.Duration
+		bytes     int
+		wantZeros bool
+	}{
+		{3 * time.Millisecond, bodyBytes, true},
+		{300 * time.Microsecond, bodyBytes, false},
+		{300 * time.Microsecond, 16 << 10, true},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			l := newPreparedLog(t, wal.LogOptions{SegmentBytes: 16 << 20, Synced: func(time.Duration) {}})
+			l.syncTime = c.sync
+			l.addMany(4<<20/c.bytes, c.bytes)
+			l.syncTime = 5 * time.Millisecond // a busy moment changes nothing
+			l.addMany(5, c.bytes)
+			if zeros := l.prepareIfDue(); (zeros > 0) != c.wantZeros {
+				t.Errorf("%+v: %d bytes of zeros", c, zeros)
+			}
+		})
 	}
 }
 
