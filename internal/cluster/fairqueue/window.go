@@ -70,6 +70,9 @@ func (w *Window) Busy(flow uint64) {
 	}
 }
 
+// IsShared reports whether a client outside the window has recently waited for the log.
+func (w *Window) IsShared() bool { return !w.sharers.empty() }
+
 // Size returns the number of bytes from which busy flows must wait.
 func (w *Window) Size() int {
 	if w.sharers.empty() {

@@ -108,12 +108,28 @@ func TestSmallRecordDoesNotWaitForAFlood(t *testing.T) {
 	const limit = 256 << 10
 	for size, want := range map[int]bool{1 << 10: true, 64 << 10: false} {
 		p := packerOf(1)
+		p.isShared = true
 		p.streams[1].records = []queuedRecord{{encoded: make([]byte, size)}}
 		p.appended(1, len(p.next(limit, command.EntryHeader{})), time.Second)
 		p.group.proposed(time.Second)
 		p.streams[1].records = make([]queuedRecord, 1)
 		if got := p.hold(time.Second, 0, p.waiting(limit), limit); got != want {
 			t.Errorf("behind an uncommitted record of %d bytes: held is %t", size, got)
+		}
+	}
+}
+
+func TestRecordsOfAFloodShareAnEntry(t *testing.T) {
+	const limit = 256 << 10
+	for size, isShared := range map[int]bool{32 << 10: true, 1 << 10: false} {
+		p := packerOf(1)
+		p.isShared = isShared
+		p.streams[1].records = []queuedRecord{{encoded: make([]byte, 32<<10)}}
+		p.appended(1, len(p.next(limit, command.EntryHeader{})), time.Second)
+		p.group.proposed(time.Second)
+		p.streams[1].records = []queuedRecord{{encoded: make([]byte, size)}}
+		if !p.hold(time.Second, 0, p.waiting(limit), limit) {
+			t.Errorf("a record of %d bytes gets an entry to itself while the disks are busy with the one before", size)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/oncemq/oncemq/internal/broker/command"
@@ -32,6 +33,8 @@ type packer struct {
 	// packed counts the records that went into entries, and finished those of them whose entries are applied.
 	packed, finished int
 	group            groupCommit
+	// isShared is false while the leader's own floods have the log to themselves. Their records can be small too.
+	isShared bool
 }
 
 // stream holds the records that have arrived from one node. id rises whenever that node starts resending.
@@ -219,10 +222,17 @@ func (p *packer) flooded() bool {
 	return records > 0 && p.bytes+p.unindexedBytes > records*quietBytes
 }
 
+// hasQuietRecord reports whether a queued record is small enough to be a quiet connection's.
+func (p *packer) hasQuietRecord() bool {
+	return slices.ContainsFunc(p.order, func(id uint64) bool {
+		return slices.ContainsFunc(p.streams[id].records, func(r queuedRecord) bool { return r.size() <= quietBytes })
+	})
+}
+
 // hold reports whether the next entry should wait for more records. size is its size in bytes so far, and limit is
 // that of a full entry.
 func (p *packer) hold(now time.Duration, commit uint64, size, limit int) bool {
-	if p.flooded() {
+	if p.isShared && p.flooded() && p.hasQuietRecord() {
 		return false
 	}
 	uncommitted, _ := p.inFlight(commit)

@@ -193,6 +193,13 @@ func (q *proposalQueue) share() {
 	q.scheduler.window.Share(0)
 }
 
+// isShared reports whether any client but those of this node's floods has recently waited for the log.
+func (q *proposalQueue) isShared() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.scheduler.window.IsShared()
+}
+
 // rewind restarts sending at the oldest unapplied record.
 func (q *proposalQueue) rewind() {
 	q.mu.Lock()

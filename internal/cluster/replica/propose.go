@@ -135,6 +135,7 @@ func (s *sender) sendRecords(v *raftView, l *leader) {
 // packOwnRecords moves the leader's own records straight from its proposal queue to the packer, which builds
 // the entries.
 func (s *sender) packOwnRecords(l *leader) {
+	l.packer.isShared = s.proposals.isShared()
 	own := l.packer.streams[l.self]
 	if own.id != s.stream {
 		own.id, own.records = s.stream, nil
