@@ -30,6 +30,7 @@ type buffer struct {
 	changes    []change
 	free       []int // unused indexes in changes
 	freshBytes int   // the memory use of the fresh changes, without their values
+	goneBytes  int   // that of the changes which began as deletions of spilled keys
 	arena      arena
 	order      []sortKey  // reused by sorted
 	ranges     []keyRange // deleted ranges; they apply to older data only, not to the changes in this buffer
@@ -105,6 +106,7 @@ func (b *buffer) remove(key []byte) {
 	at, ok := b.indexes[string(key)]
 	if !ok {
 		at = b.add(key, false)
+		b.goneBytes += len(key) + changeBytes
 	}
 	if b.changes[at].fresh {
 		delete(b.indexes, string(key))
@@ -200,14 +202,14 @@ func (b *buffer) size() int { return b.arena.used + b.blocks.size() }
 // until the blocks have collected several changes each.
 //
 // It also grows by its fresh keys. Most of them are deleted within a round trip, such as the results of settlements.
-// Once spilled, their deletions would fill the next buffer, and so force out the next fresh keys.
+// And it grows by the deletions of those that a spill has caught, which would otherwise force out the next fresh keys.
 //
 // It stays small once it has a deleted range, because removeRange visits all changes.
 func (b *buffer) limit() int {
 	if len(b.ranges) > 0 {
 		return bufferBytes
 	}
-	wanted := max(len(b.blocks.all)*blockShareBytes, bufferBytes+b.freshBytes)
+	wanted := max(len(b.blocks.all)*blockShareBytes, bufferBytes+b.freshBytes+b.goneBytes)
 	return max(bufferBytes, min(wanted, b.scatteredBytes))
 }
 
@@ -241,7 +243,7 @@ func (b *buffer) reset() {
 	clear(b.ranges)
 	b.changes = b.changes[:0]
 	b.free = b.free[:0]
-	b.freshBytes = 0
+	b.freshBytes, b.goneBytes = 0, 0
 	b.bypassed = false
 	b.order = b.order[:0]
 	b.ranges = b.ranges[:0]

@@ -174,6 +174,29 @@ func TestShortLivedKeysDoNotFillTheBuffer(t *testing.T) {
 	}
 }
 
+func TestOneSpillOfShortLivedKeysCausesNoMore(t *testing.T) {
+	t.Parallel()
+	_, s := dirtest.OpenState(t, vfs.NewMem(), kv.StateOptions{SpillInApply: true})
+	b := s.NewBatch()
+	const count, living = 40_000, 10_000
+	for i := range count + living {
+		if i < count {
+			b.Insert(fmt.Appendf(nil, "\x00\x00%06d", i), []byte{1})
+		}
+		if i >= living {
+			b.Delete(fmt.Appendf(nil, "\x00\x00%06d", i-living))
+		}
+		testkit.Must(t, s.Apply(b, uint64(i+1)))
+		if i == living {
+			testkit.Must(t, s.Flush())
+		}
+	}
+	testkit.Must(t, s.Flush())
+	if points, _ := s.Tombstones(); points > living {
+		t.Errorf("%d keys reached Pebble, and the one spill had %d", points, living)
+	}
+}
+
 // A concurrent reader always finds an unchanged key, while that moves from the buffer to Pebble.
 func TestReadersWhileApplying(t *testing.T) {
 	_, s := dirtest.OpenState(t, vfs.NewCrashableMem(), kv.StateOptions{})
