@@ -6,8 +6,11 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"net"
+	"os"
+	"runtime"
 	"sync/atomic"
 	"testing"
 
@@ -51,9 +54,29 @@ func (c *tap) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// This test limits the allocations, frames and bytes that an operation on a 1 KB message costs the Go client
-// and a single node together. Operations run one at a time, which is the worst case because nothing is batched.
-// The node's timers allocate too, and more so on a slow machine. So the cheapest batch counts, with a margin of 15%.
+// costs are those of one operation, for the Go client and a single node together.
+type costs struct {
+	allocs float64
+	// heap is the bytes that are allocated, which every further copy of a body raises.
+	heap float64
+	// calls counts the system calls that read or write. It is 0 on a system without /proc.
+	calls        float64
+	frames, wire float64 // the frames between client and node, and their bytes
+}
+
+// processCounts returns the bytes that the process has allocated, and its system calls that have read or written.
+func processCounts() (heap, calls float64) {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	text, _ := os.ReadFile("/proc/self/io")
+	var chars, reads, writes float64
+	_, _ = fmt.Sscanf(string(text), "rchar: %f\nwchar: %f\nsyscr: %f\nsyscw: %f", &chars, &chars, &reads, &writes)
+	return float64(stats.TotalAlloc), reads + writes
+}
+
+// This test limits the costs of an operation on a message of 1 KiB, and of a large send. Operations run one at a time,
+// which is the worst case because nothing is batched. The node's timers have costs too, and more so on a slow machine.
+// So the cheapest batch counts, with a margin of 15%. System calls have more, because the runtime's wake-ups count.
 func TestBudget(t *testing.T) {
 	testkit.Slow(t)
 	const times, batch = 1000, 50
@@ -66,26 +89,38 @@ func TestBudget(t *testing.T) {
 	}))
 	defer c.Close(ctx)
 	s := must[*oncemq.Session](t)(c.OpenSession(ctx, nil))
-	budget := func(name string, allocs, frames, bytes float64, do func() error) {
+	budget := func(name string, limit costs, do func() error) {
 		wire.frames.Store(0)
 		wire.bytes.Store(0)
-		a := math.Inf(1)
+		got := costs{allocs: math.Inf(1), heap: math.Inf(1), calls: math.Inf(1)}
 		for range times / batch {
-			a = min(a, testing.AllocsPerRun(batch-1, func() { testkit.Must(t, do()) }))
+			heap, calls := processCounts()
+			got.allocs = min(got.allocs, testing.AllocsPerRun(batch-1, func() { testkit.Must(t, do()) }))
+			heapAfter, callsAfter := processCounts()
+			got.heap, got.calls = min(got.heap, (heapAfter-heap)/batch), min(got.calls, (callsAfter-calls)/batch)
 		}
-		f, b := float64(wire.frames.Load())/times, float64(wire.bytes.Load())/times
-		t.Logf("%s: %.0f allocations, %.2f frames, %.0f bytes", name, a, f, b)
-		if a > allocs || f > frames || b > bytes || f < 2 {
-			t.Errorf("its budget is %v, %v and %v", allocs, frames, bytes)
+		got.frames, got.wire = float64(wire.frames.Load())/times, float64(wire.bytes.Load())/times
+		t.Logf("%s: %+v", name, got)
+		if got.allocs > limit.allocs || got.heap > limit.heap || got.calls > limit.calls ||
+			got.frames > limit.frames || got.wire > limit.wire || got.frames < 2 {
+			t.Errorf("its budget is %+v", limit)
 		}
 	}
 	out := must[*oncemq.Sender](t)(s.NewSender(ctx, "q", nil))
-	budget("send", 93, 3.3, 1150, func() error { return out.Send(ctx, m) })
+	budget("send", costs{allocs: 93, heap: 8800, calls: 12, frames: 3.3, wire: 1150}, func() error {
+		return out.Send(ctx, m)
+	})
 	in, delivery := must[*oncemq.Receiver](t)(s.NewReceiver(ctx, "q", nil)), must[*oncemq.Delivery](t)
-	budget("transfer", 185, 9.6, 2850, func() error {
+	budget("transfer", costs{allocs: 170, heap: 18_000, calls: 14, frames: 9.6, wire: 2850}, func() error {
 		return s.InTx(ctx, func(tx *oncemq.Tx) error {
 			return errors.Join(tx.Accept(delivery(in.Receive(ctx))), tx.Send(ctx, out, m))
 		})
 	})
-	budget("accept", 105, 4.3, 1200, func() error { return delivery(in.Receive(ctx)).Accept(ctx) })
+	budget("accept", costs{allocs: 100, heap: 5100, calls: 12, frames: 4.3, wire: 1200}, func() error {
+		return delivery(in.Receive(ctx)).Accept(ctx)
+	})
+	large, unread := oncemq.NewMessage(make([]byte, 64<<10)), must[*oncemq.Sender](t)(s.NewSender(ctx, "unread", nil))
+	budget("large send", costs{allocs: 105, heap: 175_000, calls: 15, frames: 3.3, wire: 66_000}, func() error {
+		return unread.Send(ctx, large)
+	})
 }
