@@ -35,7 +35,8 @@ endef
 GO      ?= go
 SITE    ?= .cache/site
 PEERS   ?= $(CURDIR)/.cache/peers
-AGAINST ?= c82ef1fd
+# The last release, and then the fastest earlier one.
+AGAINST ?= c82ef1fd 69d8b9a3
 NIGHTLY ?= $(ONCEMQ_NIGHTLY)
 # An optional folder with other projects' test suites and samples. The checks that use it are skipped without it.
 SHARED  ?= ../shared
