@@ -52,6 +52,8 @@ var (
 	db               *sql.DB
 	sqlTx            *sql.Tx
 	password, saved  string
+	brokerURL        string
+	databaseURL      string
 	errInvalid       error
 	charge           func(context.Context, *oncemq.Message) error
 	chargeOnce       func(context.Context, string, *oncemq.Message) error
