@@ -133,3 +133,14 @@ func TestRecordsOfAFloodShareAnEntry(t *testing.T) {
 		}
 	}
 }
+
+func TestLastPartOfALargeCommandDoesNotWaitForTheOthers(t *testing.T) {
+	const limit = 256 << 10
+	p := packerOf(1)
+	p.streams[1].records = []queuedRecord{{encoded: make([]byte, partBytes)}, {encoded: make([]byte, 40<<10)}}
+	p.appended(1, len(p.next(limit, command.EntryHeader{})), time.Second)
+	p.group.proposed(time.Second)
+	if p.hold(time.Second, 0, p.waiting(limit), limit) {
+		t.Error("the send takes two rounds through the log")
+	}
+}

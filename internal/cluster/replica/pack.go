@@ -35,6 +35,8 @@ type packer struct {
 	group            groupCommit
 	// isShared is false while the leader's own floods have the log to themselves. Their records can be small too.
 	isShared bool
+	// hadPart is set if the last entry had the size of a large command's part. Its client waits for the rest too.
+	hadPart bool
 }
 
 // stream holds the records that have arrived from one node. id rises whenever that node starts resending.
@@ -191,6 +193,7 @@ func (p *packer) next(limit int, header command.EntryHeader) []byte {
 		p.packed++
 		count++
 	}
+	p.hadPart = len(entry) >= partBytes
 	return entry
 }
 
@@ -232,7 +235,7 @@ func (p *packer) hasQuietRecord() bool {
 // hold reports whether the next entry should wait for more records. size is its size in bytes so far, and limit is
 // that of a full entry.
 func (p *packer) hold(now time.Duration, commit uint64, size, limit int) bool {
-	if p.isShared && p.flooded() && p.hasQuietRecord() {
+	if p.flooded() && (p.hadPart || p.isShared && p.hasQuietRecord()) {
 		return false
 	}
 	uncommitted, _ := p.inFlight(commit)
