@@ -125,10 +125,9 @@ func (s outboxSite) insert(n int, addresses ...string) (last int64) {
 	return last
 }
 
-// relayRate adds rows that can go, and returns how many go in a second once the relay has begun. It looks only at
-// single rows, because counting would take longer in the larger table.
+// relayRate adds rows that can go, and returns how many go in a second once the relay has begun. It waits only for
+// single rows, because counting all would take longer in the larger table.
 func (s outboxSite) relayRate() float64 {
-	const start = 4 * 256 // whole batches
 	last := s.insert(benchRows, "open")
 	await := func(seq int64) time.Time {
 		for tick := time.Tick(5 * time.Millisecond); s.db.count(fmt.Sprint(s.table, " WHERE seq = ", seq)) > 0; {
@@ -136,6 +135,7 @@ func (s outboxSite) relayRate() float64 {
 		}
 		return time.Now()
 	}
-	began := await(last - benchRows + start)
-	return (benchRows - start) / await(last).Sub(began).Seconds()
+	began := await(last - benchRows + 1)
+	left := s.db.count(fmt.Sprint(s.table, " WHERE seq > ", last-benchRows)) // one commit can delete thousands
+	return float64(left) / await(last).Sub(began).Seconds()
 }
